@@ -12,7 +12,6 @@
 #include "replication/core/value_meta.h"
 #include "storage/body.h"
 #include "storage/crc_long.h"
-#include "storage/record.h"
 
 #define CANDIDATES_MAX 8u
 #define CHAIN_MAX      16u /* payloads examined; a chain that changes may appear endless */

@@ -9,7 +9,6 @@
 #include "dataplane/log/spilling.h"
 #include "replication/core/crc.h"
 #include "replication/core/space/prune.h"
-#include "replication/replica.h"
 #include "replication/replica_inspect.h"
 #include "replication/replica_storage.h"
 

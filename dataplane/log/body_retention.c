@@ -12,7 +12,6 @@
 
 #include "dataplane/log/integrity.h"
 #include "dataplane/log/spilling.h"
-#include "replication/replica.h"
 #include "replication/replica_storage.h"
 
 #define COLLECT_MAX    256u /* bodies examined per call */

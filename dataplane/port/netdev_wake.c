@@ -9,7 +9,6 @@
 
 #include <rte_ethdev.h>
 
-#include "dataplane/port/netdev_plan.h"
 #include "dataplane/port/netdev_priv.h"
 
 /* ---- setup ----------------------------------------------------------------------------------- */

@@ -5,9 +5,7 @@
  */
 #include "dataplane/sequencer/sequencer_priv.h"
 
-#include "dataplane/log/integrity.h"
 #include "replication/replica.h"
-#include "replication/replica_inspect.h"
 #include "replication/replica_storage.h"
 
 #define FENCE_RETRANSMITS 2u  /* for which a batch may wait for earlier entries */

@@ -2,7 +2,6 @@
 #include "dataplane/shards/prefetch.h"
 
 #include "replication/replica_inspect.h"
-#include "replication/replica_storage.h"
 
 #define CACHED_KEYS 16384u /* a smaller store stays in the CPU's cache */
 

@@ -3,7 +3,6 @@
 #include "dataplane/log/integrity.h"
 #include "dataplane/shards/shards.h"
 #include "replication/core/hidden.h"
-#include "replication/replica_inspect.h"
 #include "replication/replica_storage.h"
 
 /* A slice's budget is in units of the time that a walk takes per key. */

@@ -8,7 +8,6 @@
 
 #include "mgmt/cli/output.h"
 #include "mgmt/cli/pool.h"
-#include "mgmt/cli/process.h"
 #include "mgmt/os/process.h"
 #include "replication/core/base.h"
 

@@ -3,7 +3,6 @@
 
 #include <fcntl.h>
 #include <sys/mman.h>
-#include <unistd.h>
 
 #include "mgmt/common/ctl_proto.h"
 #include "mgmt/os/file.h"

@@ -8,7 +8,6 @@
 #include "mgmt/common/log.h"
 #include "mgmt/dataplane/node_priv.h"
 #include "mgmt/os/clock.h"
-#include "replication/membership/version.h"
 
 #define PROPOSAL_NS 2000000000ull
 #define RETRY_NS    1000000000ull

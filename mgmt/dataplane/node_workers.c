@@ -9,7 +9,6 @@
 #include <errno.h>
 #include <stdio.h>
 #include <sys/random.h>
-#include <unistd.h>
 
 #include "mgmt/common/log.h"
 #include "mgmt/common/streams.h"

@@ -15,7 +15,6 @@
 #include "mgmt/kv/kv_pipe.h"
 #include "mgmt/kv/kv_record.h"
 #include "mgmt/kv/kv_scan.h"
-#include "replication/core/hidden.h"
 
 #define WINDOW	    512u
 #define PATIENCE_NS 30000000000ull

@@ -3,7 +3,6 @@
 
 #include <unistd.h>
 
-#include "mgmt/cli/output.h"
 #include "mgmt/cli/user.h"
 #include "mgmt/common/terminal_text.h"
 #include "mgmt/formats/kv_ambiguous.h"

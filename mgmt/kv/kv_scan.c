@@ -2,7 +2,6 @@
 #include "mgmt/kv/kv_scan.h"
 
 #include <inttypes.h>
-#include <time.h>
 
 #include "mgmt/kv/kv_record.h"
 #include "mgmt/os/clock.h"

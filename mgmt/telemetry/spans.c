@@ -7,7 +7,6 @@
 #include "mgmt/telemetry/display.h"
 #include "replication/core/crc.h"
 #include "replication/core/wire/list.h"
-#include "replication/replica.h"
 #include "replication/replica_inspect.h"
 
 #define POOL	   16384u /* in-flight and recently completed spans */

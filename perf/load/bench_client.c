@@ -4,7 +4,6 @@
  * loop over libcairn's public API. Unlike throughput, this figure barely depends on other load on
  * the machine.
  */
-#include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "perf/load/run.h"
 
-#include <errno.h>
 #include <inttypes.h>
 #include <math.h>
 

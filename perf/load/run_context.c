@@ -8,7 +8,6 @@
 #include <unistd.h>
 
 #include "dataplane/client/handle/direct.h"
-#include "mgmt/cli/process.h"
 #include "mgmt/common/version.h"
 #include "perf/cli/bench_options.h"
 

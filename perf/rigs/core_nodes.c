@@ -8,7 +8,6 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
-#include "mgmt/common/machine.h"
 #include "mgmt/dataplane/node_priv.h"
 #include "perf/load/target.h"
 #include "perf/rigs/memory_disk.h"

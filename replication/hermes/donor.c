@@ -2,7 +2,6 @@
 /* The member's side of a join (join.c): responds to FETCH. */
 #include "replication/core/crc.h"
 #include "replication/core/transfer/fetch_donor.h"
-#include "replication/hermes/combine.h"
 #include "replication/hermes/hermes_priv.h"
 
 static void send_copied(struct replica *r, const struct event *fetch, uint32_t next, uint32_t count,

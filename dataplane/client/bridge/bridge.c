@@ -10,7 +10,6 @@
 
 #include "dataplane/client/handle/client_priv.h"
 #include "dataplane/client/handle/credential_file.h"
-#include "dataplane/client/handle/direct.h"
 #include "dataplane/client/handle/local_limit.h"
 
 #define NS_PER_S	   1000000000ull

@@ -6,7 +6,6 @@
  */
 #include "dataplane/shards/shards.h"
 
-#include "replication/replica.h"
 #include "replication/replica_inspect.h"
 
 #define YIELD_NS     10000000000ull

@@ -7,7 +7,6 @@
 
 #include "dataplane/auth/guard.h"
 #include "dataplane/log/integrity.h"
-#include "replication/core/transfer/pieces.h"
 #include "replication/core/txn/excerpt.h"
 
 /* The value of a record in this worker's store. */

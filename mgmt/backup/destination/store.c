@@ -19,7 +19,6 @@
 #include "mgmt/backup/file/crypt.h"
 #include "mgmt/os/file.h"
 #include "mgmt/os/process.h"
-#include "replication/core/base.h"
 
 #define APPLIANCE_SETUP "/usr/lib/cairn/setup"
 #define EXIT_NOT_FOUND	3

@@ -13,7 +13,6 @@
 #include <unistd.h>
 
 #include "mgmt/backup/file/crypt.h"
-#include "replication/core/base.h"
 #include "replication/core/crc.h"
 
 #define LARGE_BYTES_MIN (16u << 10)

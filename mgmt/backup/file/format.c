@@ -10,7 +10,6 @@
 
 #include "mgmt/backup/file/disposable_keys.h"
 #include "replication/core/crc.h"
-#include "replication/core/types.h"
 
 #define HEAD_MAGIC   0x4b41424e52494143ull /* BACKUP_MAGIC */
 #define DELTA_MAGIC  0x544c444e52494143ull /* CAIRNDLT */

@@ -3,7 +3,6 @@
 
 #include "replication/core/hidden.h"
 #include "replication/core/space/hosted_space.h"
-#include "replication/core/types.h"
 
 #define MIB	       (1ull << 20)
 #define OVERHEAD_BYTES 32u /* per key, for a TTL and for rounding */

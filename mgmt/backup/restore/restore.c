@@ -4,7 +4,6 @@
 #include <errno.h>
 #include <inttypes.h>
 #include <stdlib.h>
-#include <string.h>
 
 #include "mgmt/backup/destination/source.h"
 #include "mgmt/backup/file/disposable_keys.h"

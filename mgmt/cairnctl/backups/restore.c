@@ -11,7 +11,6 @@
 #include "mgmt/cairnctl/backups/selection/selection.h"
 #include "mgmt/cli/ask.h"
 #include "mgmt/cli/backup_argument.h"
-#include "mgmt/cli/user.h"
 #include "mgmt/kv/kv_print.h"
 #include "mgmt/kv/kv_signal.h"
 

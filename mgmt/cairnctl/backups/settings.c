@@ -2,7 +2,6 @@
 /* Applies a command line to the stored schedule. An omitted option keeps its stored value. */
 #include <ctype.h>
 #include <inttypes.h>
-#include <stdlib.h>
 #include <string.h>
 #include <time.h>
 #include <unistd.h>

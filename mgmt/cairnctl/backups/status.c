@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Reports the state of the scheduled backups, as the nodes' daemons know it. */
-#include <string.h>
 
 #include "mgmt/cairnctl/backups/backups_priv.h"
 #include "mgmt/cli/ask.h"

@@ -3,7 +3,6 @@
 
 #include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 
 #include "mgmt/cairnctl/context/context.h"
 #include "mgmt/cairnctl/context/credentials.h"

@@ -2,7 +2,6 @@
 #include "mgmt/cairnctl/monitoring/top.h"
 
 #include <inttypes.h>
-#include <stdlib.h>
 #include <string.h>
 #include <sys/ioctl.h>
 #include <unistd.h>

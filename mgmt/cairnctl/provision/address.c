@@ -12,7 +12,6 @@
 #include "mgmt/cairnctl/provision/provision.h"
 #include "mgmt/cairnctl/provision/publish.h"
 #include "mgmt/cli/ask.h"
-#include "mgmt/cli/hosts.h"
 #include "mgmt/cli/members.h"
 #include "mgmt/cli/pool.h"
 #include "mgmt/os/waiter.h"

@@ -1,7 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* `cairnctl cluster destroy`. The context is deleted last, so that the command can be repeated. */
-#include <inttypes.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "mgmt/cairnctl/context/context.h"

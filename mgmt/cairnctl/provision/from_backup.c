@@ -15,7 +15,6 @@
 #include "mgmt/cairnctl/provision/step.h"
 #include "mgmt/cli/ask.h"
 #include "mgmt/cli/backup_argument.h"
-#include "mgmt/cli/hosts.h"
 #include "mgmt/cli/ssh.h"
 #include "mgmt/common/footprint.h"
 #include "mgmt/kv/redis_users.h"

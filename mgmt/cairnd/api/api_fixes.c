@@ -3,7 +3,6 @@
 #include "mgmt/cairnd/api/api_priv.h"
 
 #include <ctype.h>
-#include <stdio.h>
 
 struct placeholder {
 	const char *before; /* the text that precedes it, or "" */

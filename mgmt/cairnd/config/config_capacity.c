@@ -8,7 +8,6 @@
 
 #include "dataplane/shards/quota.h"
 #include "mgmt/cairnd/api/api_capacity.h"
-#include "mgmt/cairnd/api/api_priv.h"
 #include "mgmt/common/footprint.h"
 #include "mgmt/common/worker_share.h"
 

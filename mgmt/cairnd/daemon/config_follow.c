@@ -7,7 +7,6 @@
 
 #include "mgmt/cairnd/daemon/routes_config.h"
 #include "mgmt/common/backup_schedule.h"
-#include "mgmt/os/clock.h"
 #include "mgmt/os/file.h"
 #include "mgmt/shared/shared_settings.h"
 

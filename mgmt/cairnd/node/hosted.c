@@ -4,7 +4,6 @@
 #include <dirent.h>
 #include <sys/mman.h>
 #include <sys/socket.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "mgmt/cairnd/cluster/events.h"

@@ -2,7 +2,6 @@
 #include "mgmt/cairnd/supervision/redis.h"
 
 #include <sys/mman.h>
-#include <time.h>
 
 #include "mgmt/cairnd/monitoring/region.h"
 #include "mgmt/os/clock.h"

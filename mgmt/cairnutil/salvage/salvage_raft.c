@@ -10,7 +10,6 @@
 
 #include "mgmt/cairnutil/salvage/plan.h"
 #include "mgmt/cairnutil/salvage/salvage_priv.h"
-#include "replication/core/session/session.h"
 #include "replication/core/wire/raft_wire.h"
 #include "replication/raft_shard/offline.h"
 #include "replication/raft_shard/raft_shard.h"

@@ -7,7 +7,6 @@
 #include <stdlib.h>
 
 #include "mgmt/cairnutil/salvage/salvage_priv.h"
-#include "replication/core/txn/lock.h"
 
 struct salvage_noted {
 	struct salvage_noted *next;

@@ -2,7 +2,6 @@
 /* cairn-host: runs Valkey or Redis on a replicated log. hosted/report.h describes its interface. */
 #include <getopt.h>
 #include <stdio.h>
-#include <stdlib.h>
 
 #include "mgmt/common/ctl_proto.h"
 #include "mgmt/common/log.h"

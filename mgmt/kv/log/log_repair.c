@@ -3,7 +3,6 @@
  */
 #include <inttypes.h>
 
-#include "mgmt/kv/kv_record.h"
 #include "mgmt/kv/kv_scan.h"
 #include "mgmt/kv/log/log_priv.h"
 #include "mgmt/kv/log/log_segments.h"

@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "mgmt/redis/server/cluster.h"
 
-#include <time.h>
-
 #include "dataplane/client/handle/direct.h"
 #include "mgmt/common/ctl_proto.h"
 #include "mgmt/os/clock.h"

@@ -5,7 +5,6 @@
 #include <sys/epoll.h>
 #include <sys/eventfd.h>
 #include <sys/random.h>
-#include <time.h>
 
 #include "mgmt/common/gateway_table.h"
 #include "mgmt/common/log.h"

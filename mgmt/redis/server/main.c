@@ -9,7 +9,6 @@
  */
 #include <getopt.h>
 #include <stdio.h>
-#include <stdlib.h>
 
 #include "mgmt/common/ctl_proto.h"
 #include "mgmt/common/log.h"

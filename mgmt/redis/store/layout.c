@@ -2,7 +2,6 @@
 #include "mgmt/redis/store/layout.h"
 
 #include <openssl/sha.h>
-#include <stdio.h>
 
 #include "mgmt/redis/data/call.h"
 

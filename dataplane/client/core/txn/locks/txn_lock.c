@@ -6,7 +6,6 @@
  */
 #include "dataplane/client/core/core_priv.h"
 #include "dataplane/client/core/txn/txn_priv.h"
-#include "replication/core/space/reserve.h"
 
 #define SPARE_INTERVAL_NS 100000000ull	/* open records in advance if attempts are this frequent */
 #define SPARE_AGE_NS	  1000000000ull /* well before the cluster deletes an idle record */
