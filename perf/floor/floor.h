@@ -32,7 +32,6 @@ struct floor {
 	struct netdev *net;
 	uint64_t seq;
 	uint64_t maintain_ns;
-	uint64_t resent; /* requests sent again for want of an answer */
 };
 
 /*
@@ -56,5 +55,8 @@ void floor_pause(struct floor *f, bool pause);
  * floor_stop: ends the processes and removes what is left of their files. Safe after any failure.
  */
 void floor_stop(struct floor *f);
+
+/* Returns 0, or a negative errno after printing the error. */
+int floor_start_dpdk(const char *const *devices, uint32_t count);
 
 #endif

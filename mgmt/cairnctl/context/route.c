@@ -3,7 +3,6 @@
 
 #include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 
 #include "mgmt/cairnctl/context/context.h"
 #include "mgmt/cairnctl/context/credentials.h"
@@ -23,13 +22,7 @@
 #include "mgmt/kv/kv_endpoints.h"
 #include "mgmt/kv/kv_event.h"
 #include "mgmt/os/clock.h"
-
-static bool is_set(const char *variable)
-{
-	const char *value = getenv(variable);
-
-	return value && *value;
-}
+#include "mgmt/os/process.h"
 
 static bool is_about_members(const struct ctl_call *call)
 {
@@ -203,11 +196,12 @@ static int run_in_context(struct ctl_call *call, json_t *context, enum target_ne
 {
 	json_t *sockets;
 
-	if (need == NEED_ENDPOINTS && (json_is_true(json_object_get(context, "direct")) ||
-				       is_set("CAIRN_KEY") || !remote_scope_is_possible(call))) {
+	if (need == NEED_ENDPOINTS &&
+	    (json_is_true(json_object_get(context, "direct")) ||
+	     process_variable("CAIRN_KEY", NULL) || !remote_scope_is_possible(call))) {
 		kv_endpoints_preset(ask_text(context, "endpoints", ""));
 		kv_event_use_hosts(context_hosts(context));
-		if (!is_set("CAIRN_KEY") && context_credential(context))
+		if (!process_variable("CAIRN_KEY", NULL) && context_credential(context))
 			setenv("CAIRN_KEY", context_credential(context), 1);
 		return call->command->run(call);
 	}

@@ -29,10 +29,7 @@ json_t *api_number(uint64_t n)
 
 json_t *api_id_text(uint64_t id, const char *format)
 {
-	char text[24];
-
-	snprintf(text, sizeof(text), format, (unsigned long long)id);
-	return json_string(text);
+	return json_sprintf(format, (unsigned long long)id);
 }
 
 json_t *api_text(const char *bytes)
@@ -348,4 +345,14 @@ json_t *api_error(const struct problem *p)
 
 	api_set(object, CTL_FIELD_ERROR, api_problem(p));
 	return object;
+}
+
+json_t *api_node_list(uint32_t nodes)
+{
+	json_t *list = json_array();
+
+	for (uint8_t n = 0; n < NODES_MAX; n++)
+		if (nodes >> n & 1)
+			json_array_append_new(list, json_integer(n));
+	return list;
 }

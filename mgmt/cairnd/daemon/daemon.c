@@ -23,6 +23,8 @@
 #include "mgmt/common/log.h"
 #include "mgmt/common/version.h"
 #include "mgmt/os/clock.h"
+#include "mgmt/os/file.h"
+#include "mgmt/os/process.h"
 
 #define BACKUP_RECORD_S 60u /* between writes of the last backup's time */
 #define DAEMON_LOCK "cairnd.lock"
@@ -482,20 +484,12 @@ static void loop(struct daemon *d, int signals, int deletions)
 
 static int make_runtime(const struct config *c, struct problem *p)
 {
-	char part[CONFIG_PATH_BYTES];
+	int rc = file_make_directories(c->node_runtime);
 
-	snprintf(part, sizeof(part), "%s", c->node_runtime);
-	for (char *at = part + 1; *at; at++) {
-		if (*at != '/')
-			continue;
-		*at = 0;
-		mkdir(part, 0755);
-		*at = '/';
-	}
-	if (mkdir(part, 0750) == 0 || errno == EEXIST)
+	if (rc == 0)
 		return 0;
-	return problem_set(p, PROBLEM_RUNTIME_UNUSABLE, "%s: cannot create directory: %s", part,
-			   strerror(errno));
+	return problem_set(p, PROBLEM_RUNTIME_UNUSABLE, "%s: cannot create directory: %s",
+			   c->node_runtime, strerror(-rc));
 }
 
 static int take_lock(const struct config *c, struct problem *p)
@@ -514,20 +508,6 @@ static int take_lock(const struct config *c, struct problem *p)
 		    "cairnd is already running for this node as process %d", pid);
 	return problem_cure(p, "stop process %d first, or use its socket %s", pid,
 			    c->control_socket);
-}
-
-static int catch_signals(void)
-{
-	sigset_t set;
-
-	signal(SIGPIPE, SIG_IGN);
-	sigemptyset(&set);
-	sigaddset(&set, SIGTERM);
-	sigaddset(&set, SIGINT);
-	sigaddset(&set, SIGQUIT);
-	sigaddset(&set, SIGHUP);
-	sigprocmask(SIG_BLOCK, &set, NULL);
-	return signalfd(-1, &set, SFD_CLOEXEC | SFD_NONBLOCK);
 }
 
 /* link_log: `cairnctl support` needs the log most when nobody can be asked where it is. */
@@ -549,7 +529,7 @@ int daemon_run(struct daemon *d, const char *program)
 	bool failed;
 	const struct config *c = &d->config;
 	struct problem problem;
-	int signals = catch_signals();
+	int signals = process_catch_signals(SIGQUIT);
 
 	d->started_ns = daemon_now_ns();
 	int rc = make_runtime(c, &problem);

@@ -18,6 +18,7 @@
 #include "mgmt/formats/foreign_formats.h"
 #include "mgmt/import/redis/rdb_translate.h"
 #include "mgmt/kv/kv_signal.h"
+#include "mgmt/os/file.h"
 #include "mgmt/os/process.h"
 #include "mgmt/os/waiter.h"
 #include "replication/core/base.h"
@@ -35,21 +36,14 @@ enum load { LOAD_MISSING, LOAD_TOO_OLD, LOAD_FAILED, LOAD_DONE };
 
 static const char *temporary_root(void)
 {
-	const char *root = getenv("TMPDIR");
-
-	return root && *root ? root : "/var/tmp";
+	return process_variable("TMPDIR", "/var/tmp");
 }
 
 int rdb_server_temporary_file(void)
 {
-	char path[PATH_MAX];
+	int fd = file_create_temporary(temporary_root(), "cairn-import");
 
-	snprintf(path, sizeof(path), "%s/cairn-import-XXXXXX", temporary_root());
-	int fd = mkostemp(path, O_CLOEXEC);
-
-	if (fd >= 0)
-		unlink(path);
-	return fd;
+	return fd < 0 ? -1 : fd;
 }
 
 int rdb_server_fail_temporary(void)
