@@ -146,7 +146,7 @@ static const struct ctl_option options_cluster_verify[] = {
 	{0},
 };
 static const struct ctl_option options_events[] = {
-	OPTION_DIR, OPTION_SOCKET,
+	OPTION_DIR, OPTION_SOCKET, OPTION_HOSTS,
 	{"follow", NULL, "keep printing new events", 'f'},
 	{"since", "TIME", "show only events from the last TIME, e.g. 10m", 0},
 	{0},

@@ -19,6 +19,8 @@ from rig import Client, Error, expect, labs, until
 LOGIN = os.getenv("SUDO_USER", pwd.getpwuid(os.getuid()).pw_name)
 OPERATOR = f"{LOGIN}@{socket.gethostname()[:32]}"
 SSH = '#!/bin/sh\nexec env -i PATH="{}:$PATH" CAIRN_LAB_DIR="{}" $4\n'
+# As on a server, each host has the control socket of only one node.
+SSH_TO_NODE = '#!/bin/sh\nexec env -i PATH="{0}:$PATH" CAIRN_SOCKET="{1}/$3.sock" $4\n'
 
 
 class Events:
@@ -128,6 +130,27 @@ def cairnctl(lab, events):
     events.expect(OPERATOR, ": hosted delete 'jobs'")
 
 
+def separate_servers(lab, events):
+    """Only one node records a deletion, and a context used to query only its first host."""
+    desk = {"CAIRN_SSH": f"sh {lab.path('ssh')}", "CAIRN_CONFIG_DIR": lab.path("desk"),
+            "CAIRN_LAB_DIR": lab.path("none"), "CAIRN_CONTEXT": "servers"}
+    Path(lab.path("ssh")).write_text(SSH_TO_NODE.format(lab.bin, lab.path("desk")))
+    nodes = [{"node": n, "name": f"node{n}", "host": f"host{n}"} for n in range(3)]
+    for n in range(3):
+        Path(lab.path(f"desk/host{n}.sock")).symlink_to(lab.socket(n)[1])
+    Path(lab.path("desk/servers.json")).write_text(json.dumps({
+        "schema": "cairn.context/1", "cluster": lab.description()["cluster"], "nodes": nodes}))
+    done = lab.ctl("events", "-o", "json", env=desk, code=0)
+    listed = [e for e in done.json()["events"] if e["event"] == "bulk_deletion"]
+    expect(listed == events.all() and "warning" not in done.err, (listed, done.err))
+
+    said = lab.ctl("events", *lab.socket(0), code=0).err
+    expect("events of node1 are missing; use a context" in said and "node0" not in said, said)
+    Path(lab.path("desk/host1.sock")).unlink()
+    said = lab.ctl("events", env=desk, code=0).err
+    expect("events of node1 are missing\n" in said and "node2" not in said, said)
+
+
 def redaction(lab):
     opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
     with opener.open(f"http://{lab.description()['metrics'][0]}/v1/overview") as response:
@@ -148,6 +171,7 @@ def test(build, _):
         gateway(lab, far, events)
         hosted(lab, far, events, jobs)
         cairnctl(lab, events)
+        separate_servers(lab, events)
         redaction(lab)
 
 

@@ -8,11 +8,13 @@
 
 #include "mgmt/cli/ask.h"
 #include "mgmt/cli/http_client.h"
+#include "mgmt/cli/members.h"
 #include "mgmt/os/clock.h"
 #include "replication/core/base.h"
 
-#define ANSWER_MS 3000u
-#define FOLLOW_MS 200u
+#define ANSWER_MS     3000u
+#define FOLLOW_MS     200u
+#define FOLLOW_SSH_MS 1000u
 
 static const char *const columns[] = { "TIME", "AT", "EVENT", "NODE", "VALUE", "TEXT", NULL };
 
@@ -43,8 +45,11 @@ static void collect(const char *socket, const json_t *name, uint64_t *after, jso
 	while (more) {
 		snprintf(path, sizeof(path), CTL_PATH_EVENTS "?after=%" PRIu64, *after);
 		if (http_client_request(socket, path, false, ANSWER_MS, &status, &answer, error) <
-		    0)
+		    0) {
+			output_note("warning: the events of %s are incomplete: %s",
+				    json_string_value(name), error);
 			return;
+		}
 		json_array_foreach(json_object_get(answer, "events"), i, event)
 		{
 			json_object_set(event, "at", (json_t *)name);
@@ -119,11 +124,28 @@ struct sources {
 	uint32_t answered;
 };
 
-static json_t *gather(struct sources *s, uint64_t since_ns)
+/* Some events, such as a bulk deletion, are recorded by only one node. */
+static void note_missing(const struct sources *s, const json_t *answers)
+{
+	const json_t *members = json_object_get(ask_best(answers), CTL_FIELD_MEMBERS), *member;
+	size_t i;
+
+	json_array_foreach(members, i, member)
+	{
+		if (!members_own_status(answers, members_number(member)))
+			output_note("warning: the events of %s are missing%s",
+				    ask_text(member, "name", "?"),
+				    s->answered < s->count ? "" : "; use a context or --hosts");
+	}
+}
+
+static json_t *gather(struct sources *s, uint64_t since_ns, bool first)
 {
 	json_t *events = json_array(), *answer, *name;
 	json_t *answers = ask_all(s->sockets, CTL_PATH_STATUS, &s->answered);
 
+	if (first)
+		note_missing(s, answers);
 	/* Who does not even say its name is not waited for again. */
 	for (size_t i = 0; i < s->count; i++) {
 		answer = json_array_get(answers, i);
@@ -155,8 +177,8 @@ int events_show(const struct ctl_call *call)
 	s.count = s.count < ARRAY_LEN(s.after) ? s.count : ARRAY_LEN(s.after);
 	do {
 		if (!first)
-			clock_sleep_ms(FOLLOW_MS);
-		events = gather(&s, since_ns);
+			clock_sleep_ms(args_option(call, "hosts") ? FOLLOW_SSH_MS : FOLLOW_MS);
+		events = gather(&s, since_ns, first);
 		if (first && s.answered == 0)
 			rc = ask_fail_silent(call);
 		else
