@@ -89,7 +89,7 @@ def prepare(server):
 
 def first_day(admin, servers):
     admin.follow("start/getting-started.md", "cluster create", options=f"--redis {TIMERS}")
-    admin.follow("guides/authentication.md", "client add")
+    admin.follow("guides/client-credentials.md", "client add")
     admin.certify("cache.example")
     admin.follow("guides/redis-users.md", "cluster tls")
     admin.follow("guides/hosted-databases.md", "hosted create", {"512MiB": "16MiB"},
