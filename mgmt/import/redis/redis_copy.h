@@ -12,7 +12,7 @@
 #include "mgmt/import/redis/redis_info.h"
 #include "mgmt/import/redis/redis_target.h"
 
-/* docs/guides/migrating-from-redis.md defines these. */
+/* docs/reference/import.md defines these. */
 struct redis_counts {
 	uint64_t keys, bytes, copied, unchanged, expired, unknown, failed;
 	uint64_t skipped, skipped_for[REDIS_STATUS_COUNT];
