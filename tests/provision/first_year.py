@@ -17,7 +17,7 @@ from hosts import (ROOT, SMALL, TIMERS, Host, expect, install, machines, main, n
                    until, upgraded)
 
 BACKUPS = "guides/backup.md"
-RESTORE = "guides/restore.md"
+REHEARSAL = "guides/rehearse-restore.md"
 REMOTE = "guides/remote-access.md"
 NEW_ADDRESS = "10.77.0.151"  # as in the manual
 REDIS = "REDISCLI_AUTH=$(cat cairn.password) redis-cli --tls --cacert server.pem"
@@ -111,8 +111,8 @@ def create_bystanders(admin, colleague, server):
     colleague.run(f"cairnctl backups schedule far:staging --keep 1 --at {much_later}")
     colleague.follow(REMOTE, "context set", {" bob@.*": " bob@node1"})
 
-    admin.follow(RESTORE, "lab up", options="--nodes 1")
-    admin.follow(RESTORE, "backups restore far:cairn --context lab")
+    admin.follow(REHEARSAL, "lab up", options="--nodes 1")
+    admin.follow(REHEARSAL, "backups restore far:cairn --context lab")
     expect("CAIRN-0530" in admin.run("cairnctl kv del --prefix orders/ --yes", code=2).stderr,
            "the forgotten lab makes the target ambiguous")
     admin.context, colleague.context = "cairn", "prod"
@@ -181,7 +181,7 @@ def disaster(admin, old, new):
     admin.run("cairnctl backups take")
     token, stored = admin.token(), admin.stored()
     on_all(old, Host.power_off)
-    admin.follow(RESTORE, "cluster create")
+    admin.follow("guides/restore.md", "cluster create")
     admin.context = "cairn-2"
 
     expect(admin.application("kv get orders/paid/1") == "january", "the oldest value is back")

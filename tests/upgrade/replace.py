@@ -18,7 +18,7 @@ DEVICE = " --device af_packet:eth1"
 def documented():
     """The commands of the page."""
     with open(PAGE) as f:
-        section = f.read().split("## Replacing a failed machine", 1)[1]
+        section = f.read().split("# Replacing a failed machine", 1)[1]
     block = re.search(r"\n\n((?:    .*\n)+)\n", section).group(1)
     return [line.strip() for line in block.splitlines()]
 
