@@ -21,7 +21,8 @@ from harness.lab import Lab, expect, main, note, until
 
 # These concern one machine, or take their cluster as an argument.
 NO_TARGET = ("lab ", "context ", "system ", "cluster create", "cluster destroy", "cluster init",
-             "keys new", "nic list", "nic bind", "backups run", "provision", "remote", "version")
+             "cluster size", "keys new", "nic list", "nic bind", "backups run", "provision",
+             "remote", "version")
 HARMLESS = {"lock", "elect campaign", "lease grant", "lease renew", "lease keep-alive",
             "keys export", "kv endpoints", "hosted export", "backups list", "backups verify"}
 SAMPLES = {"N": "1", "ADDRESS": "10.77.0.9", "TTL": "5s", "ID": "1", "PATH": "/v1/status",
