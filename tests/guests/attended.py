@@ -2,12 +2,15 @@
 """A guest whose serial console accepts input, and that can have a TPM."""
 import os
 import re
+import shutil
 import socket
 import subprocess
 
 from created import BOOT_SECS, NO_SCREEN
 from guest import Guest
-from harness.lab import expect, until
+from harness.lab import expect, note, until
+
+DISK_MIB = 2100  # enough for the installer
 
 
 class AttendedGuest(Guest):
@@ -82,6 +85,20 @@ class AttendedGuest(Guest):
         self.answer(self.answer("2", r"To confirm, type (\w+): ")[1], ".")
         self.process.wait(BOOT_SECS)
         self.cut_power()
+
+
+def install_from(guest, medium, kind):
+    guest.options = ["-drive", f"if=none,id=medium,format=raw,readonly=on,media={kind},"
+                     f"file={medium}", "-device", "qemu-xhci,addr=0x9", "-device",
+                     "usb-storage,drive=medium,bootindex=0"]
+    guest.start()
+    item = guest.shows(r"fix: choose.* (\d+)  install on a disk.*then Enter")[1]
+    disk = guest.answer(item, r"(\d)  /dev/vd.*Number: ")[1]
+    guest.answer(guest.answer(disk, r"type (\w{8}): ")[1], "Installed")
+    guest.cut_power()
+    guest.options = []
+    shutil.copyfile(guest.kind.variables, guest.path("variables.fd"))  # the default boot order
+    note(f"passed: installation from {medium}")
 
 
 def find_on_disk(path, *texts):

@@ -6,50 +6,34 @@ ISO image next to IMAGE. Needs root."""
 import json
 import os
 import re
-import shutil
 import signal
 import sys
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 sys.path.insert(1, str(Path(__file__).resolve().parents[1]))
-from attended import AttendedGuest
+from attended import DISK_MIB, AttendedGuest, install_from
 from created import BOOT_SECS, SLOW_TIMERS, Fresh
 from guest import DATA_PORT
 from guest_cluster import enter, expect, note, run, until
 from harness.smoke.operations.browser import Browser
 
 DOCS = Path(__file__).resolve().parents[2] / "docs/guides"
-DISK_MIB = 2100
 
 
 def documented(page, start):
     return re.search(rf"^    ({start}[^#\n]*)", (DOCS / page).read_text(), re.M)[1]
 
 
-def install_from(c, node, medium, kind):
-    guest = c.guests[node]
-    os.truncate(guest.disk, 0)
-    os.truncate(guest.disk, DISK_MIB << 20)
-    guest.options = ["-drive", f"if=none,id=medium,format=raw,readonly=on,media={kind},"
-                     f"file={medium}", "-device", "qemu-xhci,addr=0x9", "-device",
-                     "usb-storage,drive=medium,bootindex=0"]
-    c.start(node)
-    item = c.console(node, r"fix: choose.* (\d+)  install on a disk.*then Enter")[1]
-    disk = guest.answer(item, r"(\d)  /dev/vda.*Number: ")[1]
-    guest.answer(guest.answer(disk, r"type (\w{8}): ")[1], "Installed")
-    guest.cut_power()
-    guest.options = []
-    shutil.copyfile(guest.kind.variables, guest.path("variables.fd"))  # the default boot order
-    note(f"passed: installation from {medium}")
-
-
 def install(c):
     image = Path(c.images["amd64"])
     c.guests = [AttendedGuest(c.path(f"m{node}"), "amd64", image, guest.ports)
                 for node, guest in enumerate(c.guests[:3])]
-    from_stick = ThreadPoolExecutor().submit(install_from, c, 0, image, "disk")
-    install_from(c, 1, image.with_suffix(".iso"), "cdrom")
+    for guest in c.guests[:2]:
+        os.truncate(guest.disk, 0)
+        os.truncate(guest.disk, DISK_MIB << 20)
+    from_stick = ThreadPoolExecutor().submit(install_from, c.guests[0], image, "disk")
+    install_from(c.guests[1], image.with_suffix(".iso"), "cdrom")
     from_stick.result()
 
 

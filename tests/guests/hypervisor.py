@@ -20,7 +20,6 @@ MARKER = "marker-5b1f0c9e7d"
 class VirtualMachine(AttendedGuest):
     def install(self, image, _):
         shutil.copyfile(image, self.disk)
-        run("qemu-img", "resize", "--shrink", self.disk, "3G")  # overwriting 20 GiB takes long
         shutil.copyfile(self.kind.variables, self.path("variables.fd"))
 
     def command(self):
@@ -28,8 +27,9 @@ class VirtualMachine(AttendedGuest):
                 for word in super().command()]
 
     def holds(self, text):
-        run("qemu-img", "convert", "-U", self.disk, self.path("raw"))
-        return bool(find_on_disk(self.path("raw"), text))
+        """The copy has only the clusters that the guest can read."""
+        run("qemu-img", "convert", "-O", "qcow2", self.disk, self.path("copy"))
+        return bool(find_on_disk(self.path("copy"), text))
 
 
 def attach_nocloud(c, node):

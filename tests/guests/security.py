@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""security.py BUILD_DIR IMAGE_DIR [encrypted|lost_tpm|secure_boot]...: boots appliances with a TPM
-and with Secure Boot. IMAGE_DIR holds the output of ./quickstart image. Needs root."""
+"""security.py BUILD_DIR IMAGE_DIR [SCENARIO]...: boots appliances in QEMU, with a TPM and
+with Secure Boot. IMAGE_DIR holds the output of ./quickstart image. Needs root."""
 import dataclasses
 import hashlib
 import re
@@ -11,7 +11,7 @@ import sys
 from pathlib import Path
 
 sys.path.insert(1, str(Path(__file__).resolve().parents[1]))
-from attended import AttendedGuest, find_on_disk
+from attended import DISK_MIB, AttendedGuest, find_on_disk, install_from
 from deployment import BOOT_SECS, SCRIPTS, Appliance, previous_image, run_scenarios
 from guest_cluster import expect, note, run, until
 
@@ -190,6 +190,7 @@ def replace_system_disk(a):
 
 def reset(a):
     old = a.key
+    a.judge(a.dir)  # the node that follows starts a new history
     a.guest.factory_reset()
     for path, offset in a.volumes():
         run("dd", f"if={path}", f"of={a.path('header')}", "bs=1M", f"skip={offset >> 20}",
@@ -258,6 +259,26 @@ def lost_tpm(build, images):
         a.serving(BOOT_SECS)
         lose_tpm(a)
         convert(a)
+
+
+def installed(build, images):
+    """The installer's target has the unencrypted data partition of an earlier appliance."""
+    with Attended(build, images) as a:
+        guest, image = a.guest, a.images["amd64"]
+        guest.install(image, DISK_MIB)
+        run("sh", "-c", f"echo start=514MiB | sfdisk -q --wipe always {guest.disk}")
+        Path(a.path("old")).mkdir()
+        Path(a.path("old/secret")).write_text(MARKER)
+        run("mkfs.ext4", "-q", "-F", "-L", "CAIRN-DATA", "-d", a.path("old"), "-E",
+            f"offset={DATA_OFFSET}", guest.disk, "1G")
+        expect(find_on_disk(guest.disk, MARKER), "the search finds the marker")
+        guest.tpm = "first"
+        install_from(guest, Path(image).with_suffix(".iso"), "cdrom")
+        expect(not find_on_disk(guest.disk, MARKER), "the earlier data is still readable")
+        guest.start()
+        a.serving(BOOT_SECS)
+        expect(a.status()["encryption"] == "on", a.status())
+        note("passed: the installer overwrites unencrypted data, and encrypts the disk")
 
 
 def make_key(a, name):
@@ -360,4 +381,4 @@ def secure_boot(build, images):
 
 
 if __name__ == "__main__":
-    run_scenarios(__doc__, encrypted, lost_tpm, secure_boot)
+    run_scenarios(__doc__, encrypted, lost_tpm, installed, secure_boot)
