@@ -342,9 +342,7 @@ static int check_others(const struct ctl_call *call)
 	} else {
 		json_t *answers = json_pack("[O]", answer);
 
-		rc = outage_confirm(call, answers,
-				    ask_number(json_object_get(answer, CTL_FIELD_NODE), "id"),
-				    OUTAGE_STOP);
+		rc = outage_confirm(call, answers, ask_node_id(answer), OUTAGE_STOP);
 		json_decref(answers);
 	}
 	json_decref(answer);

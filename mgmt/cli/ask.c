@@ -39,6 +39,11 @@ uint64_t ask_number(const json_t *object, const char *name)
 	return json_is_integer(value) ? (uint64_t)json_integer_value(value) : 0;
 }
 
+uint64_t ask_node_id(const json_t *status)
+{
+	return ask_number(json_object_get(status, CTL_FIELD_NODE), "id");
+}
+
 const char *ask_trouble(const json_t *answer)
 {
 	return ask_text(json_object_get(answer, CTL_FIELD_ERROR), CTL_FIELD_TEXT,
@@ -185,7 +190,7 @@ static uint64_t weight(const json_t *answer)
 {
 	const json_t *cluster = json_object_get(answer, CTL_FIELD_CLUSTER);
 	const json_t *leader = json_object_get(cluster, "leader");
-	uint64_t self = ask_number(json_object_get(answer, CTL_FIELD_NODE), "id");
+	uint64_t self = ask_node_id(answer);
 	uint64_t revision = ask_number(cluster, "revision");
 
 	if (revision == 0)

@@ -17,6 +17,9 @@ const char *ask_text(const json_t *object, const char *name, const char *other);
 /* ask_number: likewise a number, or its digits; 0 when it is none. */
 uint64_t ask_number(const json_t *object, const char *name);
 
+/* Returns the ID of the node that sent this status. */
+uint64_t ask_node_id(const json_t *status);
+
 /* ask_trouble: why that is no answer of ask_all, or a refusal; NULL: it is neither. */
 const char *ask_trouble(const json_t *answer);
 

@@ -3,6 +3,7 @@
 
 #include <errno.h>
 #include <libsmartcols.h>
+#include <poll.h>
 #include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>
@@ -253,6 +254,11 @@ bool output_broken(void)
 	if (ferror(stdout) && broken_errno == 0)
 		broken_errno = errno ? errno : EIO;
 	return broken_errno != 0;
+}
+
+bool output_is_closed(void)
+{
+	return poll(&(struct pollfd) { .fd = STDOUT_FILENO }, 1, 0) > 0;
 }
 
 int output_flush(void)

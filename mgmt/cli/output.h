@@ -72,6 +72,9 @@ bool output_broken(void);
  */
 int output_flush(void);
 
+/* Lets a command such as `kv watch KEY | head -1` end without waiting for more output. */
+bool output_is_closed(void);
+
 /* Both print in the command's format, take the reference, and return as output_flush does. */
 struct ctl_call;
 int output_table(const struct ctl_call *call, const char *const *columns, json_t *rows);

@@ -8,14 +8,9 @@
 #define DEVICE_FORMS \
 	"memif:SOCKET:ID, af_packet:IFNAME, af_xdp:IFNAME, pci:DDDD:BB:DD.F or vmbus:UUID"
 
-static bool has_prefix(const char *device, const char *prefix)
-{
-	return strncmp(device, prefix, strlen(prefix)) == 0;
-}
-
 bool config_is_nic(const char *device)
 {
-	return has_prefix(device, "pci:") || has_prefix(device, "vmbus:");
+	return string_starts_with(device, "pci:") || string_starts_with(device, "vmbus:");
 }
 
 uint32_t config_devices(const struct config *c, const char *ret_devices[CONFIG_DEVICES_MAX])
@@ -54,9 +49,9 @@ static bool is_device(const char *device)
 	static const char *const kinds[] = { "af_packet:", "af_xdp:", "pci:", "vmbus:" };
 
 	for (size_t i = 0; i < ARRAY_LEN(kinds); i++)
-		if (has_prefix(device, kinds[i]))
+		if (string_starts_with(device, kinds[i]))
 			return is_port_name(device + strlen(kinds[i]));
-	return has_prefix(device, "memif:") && device[strlen("memif:")] != 0;
+	return string_starts_with(device, "memif:") && device[strlen("memif:")] != 0;
 }
 
 /* Ignores the type, because af_packet and af_xdp can name the same interface. */
@@ -104,7 +99,7 @@ static int check_cables(const struct config_check *k)
 		if (device[0] == 0)
 			continue;
 		if (!is_printable(device) || strpbrk(device, "\"\\") ||
-		    !(is_device(device) || has_prefix(device, "memif-server:")))
+		    !(is_device(device) || string_starts_with(device, "memif-server:")))
 			return fail_cable(k, peer, "is not a valid device", "use " DEVICE_FORMS);
 		if (config_is_udp(c))
 			return fail_cable(k, peer,
@@ -133,8 +128,9 @@ static int check_bond(const struct config_check *k)
 				  "\"bond_mode\" = \"lacp\" needs \"bond_device\"");
 		return problem_cure(k->p, "set [net] bond_device to the second NIC");
 	}
-	if (second[0] == 0 || (has_prefix(first, "pci:") && has_prefix(second, "pci:") &&
-			       is_device(second) && !same_port(first, second)))
+	if (second[0] == 0 ||
+	    (string_starts_with(first, "pci:") && string_starts_with(second, "pci:") &&
+	     is_device(second) && !same_port(first, second)))
 		return 0;
 	config_check_fail(k, "net.bond_device", PROBLEM_CONFIG_CONFLICT,
 			  "\"bond_device\" = \"%s\" cannot form a bond with \"%s\"",
@@ -157,7 +153,7 @@ static int check_mtu(const struct config_check *k)
 	for (uint32_t i = 0; i <= c->peer_count; i++) {
 		const char *device = i == 0 ? c->net_device : c->peer[i - 1].device;
 
-		if (!has_prefix(device, "af_xdp:") && !has_prefix(device, "vmbus:"))
+		if (!string_starts_with(device, "af_xdp:") && !string_starts_with(device, "vmbus:"))
 			continue;
 		config_check_fail(k, "net.mtu", PROBLEM_CONFIG_CONFLICT,
 				  "\"mtu\" = %u, but \"%s\" does not support jumbo frames",

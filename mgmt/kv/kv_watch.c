@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* cairnctl kv watch: prints the events of a watch, one per line. */
-#include <poll.h>
 #include <unistd.h>
 
 #include "mgmt/kv/kv.h"
@@ -105,12 +104,6 @@ static int fail(enum cairn_status status, uint32_t node)
 			   cairn_status_name(status), r.text);
 }
 
-/* Lets `kv watch KEY | head -1` end without another event. */
-static bool reader_has_gone(void)
-{
-	return poll(&(struct pollfd) { .fd = STDOUT_FILENO }, 1, 0) > 0;
-}
-
 static int follow(struct printer *p, struct kv_target *target, struct cairn_watcher *watcher)
 {
 	enum cairn_status status = CAIRN_NOT_FOUND;
@@ -125,7 +118,7 @@ static int follow(struct printer *p, struct kv_target *target, struct cairn_watc
 		}
 		int rc = output_flush();
 
-		if (rc || reader_has_gone())
+		if (rc || output_is_closed())
 			return rc;
 		if (status == CAIRN_NOT_FOUND)
 			continue;

@@ -21,11 +21,6 @@ static bool exceeds(uint64_t us, uint64_t best)
 	return us > SLOW_ALWAYS_US || (us > SLOW_FLOOR_US && us / SLOW_FACTOR > best);
 }
 
-static uint64_t saturating_sub(uint64_t a, uint64_t b)
-{
-	return a - min_u64(a, b);
-}
-
 static bool is_starved(const struct slow_measure *m, uint8_t node)
 {
 	uint64_t best = UINT64_MAX;

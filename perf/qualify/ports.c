@@ -18,11 +18,6 @@ struct port {
 	uint32_t nic_count;
 };
 
-static bool is_type(const struct port *p, const char *prefix)
-{
-	return strncmp(p->device, prefix, strlen(prefix)) == 0;
-}
-
 static const struct nic *find_nic(const struct port *p, const char *name)
 {
 	for (const struct nic *n = p->nics; n < p->nics + p->nic_count; n++)
@@ -34,7 +29,7 @@ static const struct nic *find_nic(const struct port *p, const char *name)
 static void check_queues(const struct port *p, const struct nic *nic)
 {
 	unsigned workers = (unsigned)p->q->config->cpu_workers;
-	bool too_many = is_type(p, "af_xdp") && nic->queues > XDP_QUEUES_MAX;
+	bool too_many = string_starts_with(p->device, "af_xdp") && nic->queues > XDP_QUEUES_MAX;
 
 	qualify_add(p->q, "queues", "receive queues of %s: %u; workers: %u", nic->interface,
 		    nic->queues, workers);
@@ -83,7 +78,7 @@ static void check_kernel_port(const struct port *p, const char *name)
 
 	qualify_add(p->q, "nic", "%s passes through the kernel (%s)", p->device,
 		    nic ? nic->kernel : "virtual interface");
-	if (is_type(p, "af_packet"))
+	if (string_starts_with(p->device, "af_packet"))
 		qualify_flag(p->q, QUALIFY_WARNING, "for lower latency, %s; see cairnctl nic list",
 			     nic && nic->dpdk && !nic->carries[0]
 				     ? "let DPDK drive this NIC"
@@ -159,14 +154,14 @@ static void check_port(struct port *p, const char *device)
 	const struct nic *nic = find_nic(p, name);
 
 	p->device = device;
-	if (is_type(p, "memif")) {
+	if (string_starts_with(p->device, "memif")) {
 		qualify_add(p->q, "nic", "%s uses shared memory instead of a NIC", device);
-	} else if (is_type(p, "udp")) {
+	} else if (string_starts_with(p->device, "udp")) {
 		check_sockets(p->q);
-	} else if (is_type(p, "af_") &&
+	} else if (string_starts_with(p->device, "af_") &&
 		   sysfs_read("%s/sys/class/net/%s/mtu", p->q->root, name).text[0]) {
 		check_kernel_port(p, name);
-	} else if (nic && !is_type(p, "af_")) {
+	} else if (nic && !string_starts_with(p->device, "af_")) {
 		check_bypass_port(p, nic);
 	} else {
 		qualify_add(p->q, "nic", "%s does not exist", device);

@@ -28,11 +28,6 @@ static json_t *ask_nodes(const struct report *r, const char *path)
 	return pool_keep(ask_all(r->sockets, path, &answered));
 }
 
-static uint64_t id_of(const json_t *status)
-{
-	return ask_number(json_object_get(status, CTL_FIELD_NODE), "id");
-}
-
 /* ---- qualification --------------------------------------------------------------------------- */
 
 /* Returns the result of `cairn-bench qualify`, or NULL after a warning. */
@@ -43,7 +38,7 @@ static json_t *qualify(const struct report *r, size_t index)
 	struct process c = { .input = "{}", .errors = "" };
 	json_t *response;
 
-	output_note("node %" PRIu64 ": checking the hardware", id_of(status));
+	output_note("node %" PRIu64 ": checking the hardware", ask_node_id(status));
 	if (r->is_lab) {
 		response = step_qualify_config(
 			ask_text(json_array_get(ask_nodes(r, CTL_PATH_CONFIG), index), "file", ""));
@@ -121,8 +116,8 @@ static json_t *describe_node(const json_t *status, const json_t *qualified)
 {
 	const json_t *findings = json_object_get(qualified, "findings");
 	json_t *node = pool_keep(
-		json_pack("{s:I, s:O*, s:s, s:[]}", "node", (json_int_t)id_of(status), "state",
-			  json_object_get(status, CTL_FIELD_STATE), "qualification",
+		json_pack("{s:I, s:O*, s:s, s:[]}", "node", (json_int_t)ask_node_id(status),
+			  "state", json_object_get(status, CTL_FIELD_STATE), "qualification",
 			  ask_text(qualified, "result", "not checked"), "findings"));
 
 	json_object_update(node,
@@ -222,7 +217,7 @@ static double growth(const struct snapshot s[2], size_t index, const char *name)
 
 static json_t *node_load(const struct report *r, const struct snapshot s[2], size_t i)
 {
-	uint64_t id = id_of(json_array_get(r->statuses, i));
+	uint64_t id = ask_node_id(json_array_get(r->statuses, i));
 	const json_t *member = members_at(json_array_get(s[1].statuses, i), id);
 	const json_t *node = json_array_get(json_object_get(r->result, "nodes"), i);
 	double polls = growth(s, i, "worker.polls"), speed = report_number(node, "link_mbit_s");

@@ -157,9 +157,7 @@ static int act(const struct ctl_call *call, const char *path, uint64_t wait_ns)
 	rc = choose(call, answers, &node);
 	if (!rc && (strcmp(path, CTL_PATH_STOP) == 0 ||
 		    strncmp(path, CTL_PATH_RESTART, strlen(CTL_PATH_RESTART)) == 0))
-		rc = outage_confirm(call, answers,
-				    ask_number(json_object_get(node, CTL_FIELD_NODE), "id"),
-				    OUTAGE_STOP);
+		rc = outage_confirm(call, answers, ask_node_id(node), OUTAGE_STOP);
 	if (!rc) {
 		const char *socket = ask_text(node, "socket", "");
 		const char *name = ask_text(json_object_get(node, CTL_FIELD_NODE), "name", "?");

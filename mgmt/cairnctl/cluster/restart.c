@@ -41,7 +41,7 @@ const json_t *restart_own_status(const struct restart *r, uint64_t node)
 	{
 		if (json_equal(part(answer, CTL_FIELD_CLUSTER, "id"),
 			       part(r->plan, CTL_FIELD_CLUSTER, "id")) &&
-		    ask_number(json_object_get(answer, CTL_FIELD_NODE), "id") == node)
+		    ask_node_id(answer) == node)
 			return answer;
 	}
 	return NULL;

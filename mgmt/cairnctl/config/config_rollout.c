@@ -42,18 +42,13 @@ struct rollout {
 	uint32_t changed; /* number of nodes that have adopted the settings */
 };
 
-static uint64_t id_of(const json_t *status)
-{
-	return ask_number(json_object_get(status, CTL_FIELD_NODE), "id");
-}
-
 bool config_rollout_is_node(const json_t *status, const char *name)
 {
 	const json_t *node = json_object_get(status, CTL_FIELD_NODE);
 	uint64_t id;
 
 	return node && (strcmp(ask_text(node, "name", ""), name) == 0 ||
-			(args_u64(name, &id) && id == id_of(status)));
+			(args_u64(name, &id) && id == ask_node_id(status)));
 }
 
 static bool needs(const struct target *t, const char *action)
@@ -91,7 +86,7 @@ static int choose_targets(struct rollout *o)
 
 	json_array_foreach(r->answers, i, status)
 	{
-		json_t **slot = &own[id_of(status) % NODES_MAX];
+		json_t **slot = &own[ask_node_id(status) % NODES_MAX];
 
 		if (!json_object_get(status, CTL_FIELD_NODE) && !r->plan && !only)
 			return fail_unreachable(ask_text(status, "socket", "?"));
@@ -597,7 +592,7 @@ static uint32_t find_unhealthy(const struct rollout *o)
 		if (json_is_false(json_object_get(status, CTL_FIELD_HEALTHY)) &&
 		    !members_state_is(status, CTL_NODE_DRAINED) &&
 		    !members_state_is(status, CTL_NODE_LEARNER))
-			nodes |= 1u << id_of(status) % NODES_MAX;
+			nodes |= 1u << ask_node_id(status) % NODES_MAX;
 	}
 	return nodes & to_restart(o);
 }

@@ -34,8 +34,7 @@ static bool is_about_members(const struct ctl_call *call)
 /* A command that removes or drains a node should not depend on that node. */
 static bool is_good_choice(const struct ctl_call *call, const json_t *status)
 {
-	const json_t *own =
-		members_at(status, ask_number(json_object_get(status, CTL_FIELD_NODE), "id"));
+	const json_t *own = members_at(status, ask_node_id(status));
 
 	return json_is_true(json_object_get(status, CTL_FIELD_HEALTHY)) &&
 	       members_state_is(own, CTL_STATE_SERVING) &&

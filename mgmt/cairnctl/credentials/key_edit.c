@@ -304,7 +304,7 @@ int key_edit_begin(const struct ctl_call *call, struct key_edit **ret_edit)
 static void collect_states(const struct key_edit *e, const json_t *answer, const char **state)
 {
 	const json_t *auth = json_object_get(answer, CTL_FIELD_AUTH), *peer;
-	uint64_t self = ask_number(json_object_get(answer, CTL_FIELD_NODE), "id") % NODES_MAX;
+	uint64_t self = ask_node_id(answer) % NODES_MAX;
 	bool adopted = strtoull(ask_text(auth, "fingerprint", ""), NULL, 16) == e->keys.fingerprint;
 	size_t i;
 

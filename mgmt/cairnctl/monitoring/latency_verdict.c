@@ -11,11 +11,6 @@ const char *latency_cause_name(enum latency_cause cause)
 	return names[cause];
 }
 
-static uint64_t saturating_sub(uint64_t a, uint64_t b)
-{
-	return a - min_u64(a, b);
-}
-
 /* The delay that the worker itself adds to a write. */
 static uint64_t own_us(const struct latency_node *n)
 {

@@ -60,8 +60,7 @@ static int find_hosts(struct move *m)
 		if (ask_trouble(status))
 			output_note("%s: %s", h->name, ask_trouble(status));
 		else if (!only || config_rollout_is_node(status, only))
-			by_node[ask_number(json_object_get(status, CTL_FIELD_NODE), "id") %
-				NODES_MAX] =
+			by_node[ask_node_id(status) % NODES_MAX] =
 				may_be_down || json_is_true(
 						       json_object_get(status, CTL_FIELD_HEALTHY))
 					? h->name

@@ -72,7 +72,7 @@ static const json_t *member_of(const struct extend *e, uint64_t node)
 /* Returns why the node that reported e->status cannot be the model, or NULL. */
 static const char *unsuitable(const struct extend *e)
 {
-	uint64_t node = ask_number(json_object_get(e->status, CTL_FIELD_NODE), "id");
+	uint64_t node = ask_node_id(e->status);
 
 	if (ask_trouble(e->status))
 		return ask_trouble(e->status);

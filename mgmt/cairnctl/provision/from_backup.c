@@ -78,18 +78,13 @@ int from_backup_open(const struct ctl_call *call, struct from_backup *b)
 
 /* ---- planning -------------------------------------------------------------------------------- */
 
-static bool starts_with(const char *text, const char *prefix)
-{
-	return strncmp(text, prefix, strlen(prefix)) == 0;
-}
-
 /* Returns true for a setting that depends on the machine or identifies the cluster. */
 static bool is_chosen(const char *name)
 {
-	return starts_with(name, "node.") || starts_with(name, "control.socket") ||
-	       (starts_with(name, "net.") && strcmp(name, "net.port") != 0 &&
+	return string_starts_with(name, "node.") || string_starts_with(name, "control.socket") ||
+	       (string_starts_with(name, "net.") && strcmp(name, "net.port") != 0 &&
 		strcmp(name, "net.join_mib_s") != 0) ||
-	       inherit_names_machine(name) || starts_with(name, "redis.tls_") ||
+	       inherit_names_machine(name) || string_starts_with(name, "redis.tls_") ||
 	       strcmp(name, "redis.endpoints") == 0 || strcmp(name, "cpu.cores") == 0 ||
 	       strcmp(name, "cpu.io_core") == 0 || strcmp(name, "cluster.id") == 0 ||
 	       strcmp(name, "cluster.keys") == 0;

@@ -14,11 +14,6 @@
 
 #define NETWORK_BITS_MIN 16 /* that two addresses share if they are on one network */
 
-static bool starts_with(const char *text, const char *prefix)
-{
-	return strncmp(text, prefix, strlen(prefix)) == 0;
-}
-
 static bool is_udp(const struct fleet_host *host)
 {
 	return strcmp(host->device, NETWORK_UDP) == 0;
@@ -86,8 +81,9 @@ static const char *translate(const struct fleet_host *model, const struct fleet_
 {
 	size_t bytes = strcspn(value, ":");
 
-	if (!value[0] || starts_with(value, "0.0.0.0") || starts_with(value, "127.") ||
-	    starts_with(value, "[::") || starts_with(value, "::"))
+	if (!value[0] || string_starts_with(value, "0.0.0.0") ||
+	    string_starts_with(value, "127.") || string_starts_with(value, "[::") ||
+	    string_starts_with(value, "::"))
 		return value;
 	const char *own = counterpart(model, host, pool_text("%.*s", (int)bytes, value));
 
@@ -155,7 +151,7 @@ static int inherit_tls(const struct fleet_host *model, const struct fleet_host *
 
 static bool is_omitted(const struct fleet_host *host, const char *name)
 {
-	return starts_with(name, "node.") || strcmp(name, "cluster.copies_min") == 0 ||
+	return string_starts_with(name, "node.") || strcmp(name, "cluster.copies_min") == 0 ||
 	       strcmp(name, "control.socket") == 0 ||
 	       (is_udp(host) &&
 		(strcmp(name, "net.gateway") == 0 || strcmp(name, "net.vlan") == 0));
@@ -169,7 +165,7 @@ static bool names_cores(const char *name)
 /* These describe the model's hardware or position, and clients do not notice their absence. */
 static bool is_tuning(const char *name)
 {
-	return names_cores(name) || starts_with(name, "net.bond_") ||
+	return names_cores(name) || string_starts_with(name, "net.bond_") ||
 	       strcmp(name, "redis.endpoints") == 0;
 }
 

@@ -17,7 +17,7 @@
 
 static uint32_t id_of(const json_t *status)
 {
-	return (uint32_t)ask_number(json_object_get(status, CTL_FIELD_NODE), "id") % NODES_MAX;
+	return (uint32_t)ask_node_id(status) % NODES_MAX;
 }
 
 /* Returns the names of the members in the bitmap. */

@@ -150,12 +150,6 @@ static void print_record(const struct ctl_call *call, const struct cairn_log_eve
 		kv_print_record(stdout, cairn_text(position), e->data, NULL);
 }
 
-/* Lets `log tail --follow | head -1` end without another record. */
-static bool reader_has_gone(void)
-{
-	return poll(&(struct pollfd) { .fd = STDOUT_FILENO }, 1, 0) > 0;
-}
-
 static int print_records(const struct ctl_call *call, struct log_access *a, uint64_t left)
 {
 	bool follows = args_option(call, "follow") != NULL, synced = false;
@@ -174,7 +168,7 @@ static int print_records(const struct ctl_call *call, struct log_access *a, uint
 		}
 		int rc = output_flush();
 
-		if (rc || reader_has_gone())
+		if (rc || output_is_closed())
 			return rc;
 		const struct cairn_log_status *s = cairn_log_status(a->log);
 
