@@ -398,13 +398,14 @@ static bool reads_in_flight(struct replica *r, const struct event *ev)
 	       (entry_is_locked(e) && !value_is_record(e->flags, entry_value(e))); /* C-UNDECIDED */
 }
 
+/* An overdue key is returned too, because it exists until its delete commits (D-LIN). */
 static void read_in_flight(struct replica *r, const struct event *ev, struct actions *a)
 {
 	struct op op = { 0 };
 
 	replica_count_request(r, WIRE_GET);
 	fill_op(r, &op, ev);
-	execute_read(r, &op, deadlines_passed(r, ev->entry) ? NULL : ev->entry, NULL, a);
+	execute_read(r, &op, ev->entry, NULL, a);
 }
 
 /* H-READ-PREVIOUS */

@@ -123,6 +123,11 @@ static void turn(void)
 	rig_turn(RIG_TURN_NS);
 }
 
+static uint64_t wall_ms(void *now_ns)
+{
+	return 1800000000000ull + *(uint64_t *)now_ns / MS;
+}
+
 /* Starts the nodes of rig_make and a coordinator. */
 static void start(void)
 {
@@ -135,6 +140,7 @@ static void start(void)
 
 	for (uint8_t n = 0; n < RIG_NODES; n++) {
 		rig.node[n].config.session_window = SESSION_WINDOW;
+		rig.node[n].config.wall_ms = wall_ms;
 		rig_start(n);
 	}
 	rig_serve();
@@ -636,20 +642,46 @@ static void only_backups_read_undecided_writes(void **state)
 	end_with_locks();
 }
 
-static void reads_pass_a_release_in_flight(void **state)
+static void interrupt_release(const char *key)
 {
 	const struct client_op release = { WIRE_EDIT, .edit = { .guard = EDIT_IF_HOLDER,
 								.change = EDIT_RELEASE,
 								.timing = EDIT_CLEAR,
 								.number = HOLDER } };
 
+	rig_stop(2);
+	assert_int_equal(request(release, key, 1), STATUS_UNKNOWN);
+	make_read_only();
+}
+
+static void reads_pass_a_release_in_flight(void **state)
+{
 	(void)state;
 	rig_engine = ENGINE_HERMES;
 	abandon(false);
-	rig_stop(2);
-	assert_int_equal(request(release, "a", 1), STATUS_UNKNOWN);
-	make_read_only();
+	interrupt_release("a");
 	assert_value("a", "old");
+	end_with_locks();
+}
+
+/* The key cannot be deleted, so another node may still return it. */
+static void overdue_key_outlives_a_release_in_flight(void **state)
+{
+	const struct client_op expiring = {
+		WIRE_EDIT, .value = (const uint8_t *)"old", .value_bytes = 3,
+		.edit = { .change = EDIT_PUT, .timing = EDIT_IN, .deadline.due_ms = 20 }
+	};
+	const struct client_op lock = { WIRE_EDIT, .edit = { .change = EDIT_LOCK_WRITE,
+							     .timing = EDIT_CLEAR,
+							     .number = HOLDER } };
+
+	(void)state;
+	rig_engine = ENGINE_HERMES;
+	abandon(false);
+	assert_int_equal(request(expiring, "c", 1), STATUS_OK);
+	assert_int_equal(request(lock, "c", 1), STATUS_OK);
+	interrupt_release("c");
+	assert_value("c", "old");
 	end_with_locks();
 }
 
@@ -757,6 +789,7 @@ int main(void)
 		cmocka_unit_test(promised_log_space_is_kept),
 		cmocka_unit_test(only_backups_read_undecided_writes),
 		cmocka_unit_test(reads_pass_a_release_in_flight),
+		cmocka_unit_test(overdue_key_outlives_a_release_in_flight),
 		cmocka_unit_test(a_member_confirms_a_committed_write),
 		cmocka_unit_test(raft_reads_pass_a_commit_without_a_view),
 	};
