@@ -492,6 +492,30 @@ static void test_random_histories(void **state)
 	assert_true(commits > 1000);
 }
 
+/* Each request takes half of the client's timeout, and the backlog takes twenty timeouts. */
+static void test_resolver_clears_a_long_backlog(void **state)
+{
+	struct abandoned_lock locks[200];
+
+	(void)state;
+	rig->update_ns = 50000000;
+	for (uint32_t i = 0; i < ARRAY_LEN(locks); i++) {
+		const struct edit edit = { .change = EDIT_LOCK_WRITE,
+					   .timing = EDIT_CLEAR,
+					   .number = 8 * (i + 1) };
+
+		locks[i] = (struct abandoned_lock) { 8 * (i + 1), 1, { (uint8_t)i } };
+		assert_int_equal(txn_rig_edit(rig, locks[i].key, 1, &edit), STATUS_OK);
+	}
+	for (uint32_t step = 0; !txn_rig_is_settled(rig); step++) {
+		assert_true(step < 50000);
+		for (uint32_t i = 0; step % 10 == 0 && i < ARRAY_LEN(locks); i++)
+			if (txn_rig_find(rig, locks[i].key, 1))
+				txn_resolve(rig->txns[0], &locks[i], 0, rig->now_ns);
+		txn_rig_step(rig);
+	}
+}
+
 static void test_checker(void **state)
 {
 	const struct check_txn skew[] = { { 0, 9, .equal = 1, .writes = 2, .written = { 0, 1 } },
@@ -529,6 +553,7 @@ int main(void)
 		RIG_TEST(test_record_exists_before_first_lock),
 		RIG_TEST(test_late_lock_does_not_repeat_write),
 		RIG_TEST(test_unused_records_do_not_accumulate),
+		RIG_TEST(test_resolver_clears_a_long_backlog),
 		RIG_TEST(test_random_histories),
 		cmocka_unit_test(test_checker),
 	};

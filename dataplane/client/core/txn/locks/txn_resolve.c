@@ -6,6 +6,7 @@
  */
 #include <stdlib.h>
 
+#include "dataplane/client/core/core_priv.h"
 #include "dataplane/client/core/txn/txn_priv.h"
 
 #define JOBS_MAX 1024u
@@ -175,7 +176,7 @@ static void add_report(struct txn_job *j, const struct abandoned_lock *lock)
 void txn_resolve(struct txn_client *c, const struct abandoned_lock *lock, uint8_t server,
 		 uint64_t now_ns)
 {
-	uint32_t jobs = 0;
+	uint64_t jobs = 0, timeout_ns;
 	struct txn_job *j;
 
 	c->now_ns = now_ns;
@@ -185,7 +186,9 @@ void txn_resolve(struct txn_client *c, const struct abandoned_lock *lock, uint8_
 			return;
 		}
 	}
-	j = jobs < JOBS_MAX ? txn_job_create(c, JOB_RESOLVER, server, 0) : NULL;
+	/* With a fixed timeout, a long backlog would make every job fail and start again. */
+	timeout_ns = (jobs + 1) * c->config.core->config.timeout_ns;
+	j = jobs < JOBS_MAX ? txn_job_create(c, JOB_RESOLVER, server, timeout_ns) : NULL;
 	if (!j)
 		return;
 	j->id = lock->holder;
