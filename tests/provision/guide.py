@@ -29,7 +29,7 @@ def follow_guide(desk, servers):
     note(done.stderr + done.stdout)
     expect(all(command in done.stdout.replace(" --context cairn", "") for command in connect),
            "the command prints the remaining steps")
-    expect(done.stdout.count("\t64MiB\t262144\t256MiB\t-\n") == 3, "the sizes suit the machines")
+    expect(done.stdout.count("\t64MiB\t262144\t256MiB\t-\t") == 3, "the sizes suit the machines")
     desk.shell("\n".join(connect))
 
 
