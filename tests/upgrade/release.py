@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """release.py: earlier releases, built from this repository's history, once per build folder."""
+import fcntl
 import os
 import shutil
 import subprocess
@@ -45,6 +46,13 @@ def recorder(folder):
 def build(commit, beside):
     """The build folder of that release; made when it is not there, or not whole."""
     top = os.path.join(os.path.dirname(os.path.abspath(beside)), "releases", commit)
+    os.makedirs(os.path.dirname(top), exist_ok=True)
+    with open(top + ".lock", "w") as lock:  # another test may be building the same release
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        return build_in(top, commit)
+
+
+def build_in(top, commit):
     out, done = os.path.join(top, "build"), os.path.join(top, "done")
     if os.path.exists(done):
         return out
