@@ -7,6 +7,7 @@ The case "pause" is a measurement, and runs only if it is named. Needs root."""
 import contextlib
 import os
 import re
+import select
 import signal
 import socket
 import statistics
@@ -122,8 +123,10 @@ def killed_gateway(site, node):
 
 
 def end_daemon(site, node, number):
-    os.kill(site.lab.pid("cairnd", node), number)
-    until(lambda: not site.lab.pid("cairnd", node), 60, "cairnd exits")
+    """An exiting process disappears from `lab status` before it has released its lock."""
+    with open(os.pidfd_open(site.lab.pid("cairnd", node))) as process:
+        signal.pidfd_send_signal(process.fileno(), number)
+        expect(select.select([process], [], [], 60)[0], "cairnd exits")
 
 
 @contextlib.contextmanager
