@@ -279,6 +279,11 @@ int args_parse(const struct ctl_command *table, int argc, char **argv, struct ct
 	return check_count(call, count);
 }
 
+bool args_is_command(const struct ctl_call *call, const char *path)
+{
+	return strcmp(call->command->path, path) == 0;
+}
+
 const char *args_option(const struct ctl_call *call, const char *name)
 {
 	for (unsigned i = call->option_count; i > 0; i--)

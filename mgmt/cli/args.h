@@ -66,6 +66,9 @@ struct ctl_call {
  */
 int args_parse(const struct ctl_command *table, int argc, char **argv, struct ctl_call *ret_call);
 
+/* Whether the call runs the command with this path, such as "kv import". */
+bool args_is_command(const struct ctl_call *call, const char *path);
+
 /* args_option: the option's value, "" for a flag that is set, NULL when it was not given. */
 const char *args_option(const struct ctl_call *call, const char *name);
 

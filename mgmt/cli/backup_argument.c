@@ -62,8 +62,7 @@ int backup_argument_read_until(const struct ctl_call *call, uint64_t now_ms)
 			"with a backup schedule was asked for its own",
 			text);
 	if (rc || !text ||
-	    (source ? backup_source_is_encrypted(source)
-		    : strcmp(call->command->path, "backups verify") == 0))
+	    (source ? backup_source_is_encrypted(source) : args_is_command(call, "backups verify")))
 		return rc;
 	return output_fail(CTL_EXIT_USAGE, "CAIRN-0680",
 			   "specify the destination of cairnctl backups schedule",

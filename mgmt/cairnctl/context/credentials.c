@@ -20,18 +20,13 @@
 #define LAST_LINE "\nend\n"
 #define ANSWER_MS 10000u
 
-static bool is_command(const struct ctl_call *call, const char *path)
-{
-	return strcmp(call->command->path, path) == 0;
-}
-
 bool credentials_are_issued(const struct ctl_call *call)
 {
 	const char *out = args_option(call, "out");
 
 	return (!out || strcmp(out, "-") != 0) &&
-	       (is_command(call, "client add") || is_command(call, "client rotate") ||
-		(is_command(call, "keys rotate") && args_option(call, "all")));
+	       (args_is_command(call, "client add") || args_is_command(call, "client rotate") ||
+		(args_is_command(call, "keys rotate") && args_option(call, "all")));
 }
 
 const char *credentials_name(const char *text)
@@ -103,7 +98,7 @@ int credentials_run(struct ctl_call *call, const json_t *context, const char *ho
 	static const struct ctl_option out = { .name = "out", .value = "PATH|-" };
 	const char *path = args_option(call, "out"), *own = context_credential(context), *text,
 		   *end;
-	bool all = is_command(call, "keys rotate");
+	bool all = args_is_command(call, "keys rotate");
 	int rc, saved = CTL_EXIT_OK;
 
 	if (!path)

@@ -121,7 +121,7 @@ static int run_on_one(struct ctl_call *call, json_t *context, const json_t *node
 	if (credentials_are_issued(call))
 		return credentials_run(call, context, choice.host);
 	const json_t *leaving =
-		strcmp(call->command->path, "node remove") == 0
+		args_is_command(call, "node remove")
 			? pool_keep(json_deep_copy(context_node(context, call->argument[0])))
 			: NULL;
 
@@ -271,7 +271,7 @@ int route_run(struct ctl_call *call)
 	rc = backup_argument_read_until(call, query_time(call, uses_context ? context : NULL));
 	if (rc)
 		return rc;
-	if (strcmp(call->command->path, "backups restore") == 0 &&
+	if (args_is_command(call, "backups restore") &&
 	    backup_source_is_encrypted(call->argument[0]))
 		backup_argument_request()->target = source_cluster(&target.source);
 	rc = uses_context ? run_in_context(call, context, target.need) : run_without_context(call);

@@ -34,11 +34,6 @@ static bool is_in(const struct ctl_call *call, const char *group)
 	return strncmp(call->command->path, group, strlen(group)) == 0;
 }
 
-static bool is_command(const struct ctl_call *call, const char *path)
-{
-	return strcmp(call->command->path, path) == 0;
-}
-
 static bool accepts(const struct ctl_call *call, const char *name)
 {
 	for (const struct ctl_option *o = call->command ? call->command->options : NULL;
@@ -50,19 +45,19 @@ static bool accepts(const struct ctl_call *call, const char *name)
 
 static bool is_offline(const struct ctl_call *call)
 {
-	if (is_command(call, "metrics"))
+	if (args_is_command(call, "metrics"))
 		return call->argument_count > 0 || args_option(call, "list") ||
 		       args_option(call, "alerts") || args_option(call, "dashboard");
-	if (is_command(call, "backups list") || is_command(call, "backups verify"))
+	if (args_is_command(call, "backups list") || args_is_command(call, "backups verify"))
 		return call->argument_count > 0;
-	return is_command(call, "hosted export") && args_option(call, "backup");
+	return args_is_command(call, "hosted export") && args_option(call, "backup");
 }
 
 static enum target_need need_of(const struct ctl_call *call)
 {
 	if (is_offline(call) || is_in(call, "system "))
 		return NEED_NOTHING;
-	if (accepts(call, "endpoints") || is_command(call, "kv endpoints") ||
+	if (accepts(call, "endpoints") || args_is_command(call, "kv endpoints") ||
 	    (is_in(call, "bench ") && !accepts(call, "hosts")))
 		return NEED_ENDPOINTS;
 	if (accepts(call, "hosts"))
@@ -84,7 +79,7 @@ static bool is_destructive(const struct ctl_call *call)
 	};
 
 	for (size_t i = 0; i < ARRAY_LEN(harmless); i++)
-		if (is_command(call, harmless[i]))
+		if (args_is_command(call, harmless[i]))
 			return false;
 	return effect_of(call) != CTL_LOOKS && !args_option(call, "dry-run");
 }
@@ -94,7 +89,7 @@ static bool can_use(const struct ctl_call *call, const struct source *s)
 	if (s->kind == SOURCE_ENDPOINTS)
 		return need_of(call) == NEED_ENDPOINTS;
 	return s->kind != SOURCE_HOST || call->command->effect != CTL_HERE ||
-	       is_command(call, "node add") || is_command(call, "node replace");
+	       args_is_command(call, "node add") || args_is_command(call, "node replace");
 }
 
 /* ---- sources --------------------------------------------------------------------------------- */
@@ -403,7 +398,7 @@ int target_resolve(const struct ctl_call *call, struct target *ret_target)
 				   call->command->path);
 	if (t.need == NEED_NOTHING) {
 		*ret_target = (struct target) { 0 };
-		return is_command(call, "lab up") ? check_new_lab(call) : CTL_EXIT_OK;
+		return args_is_command(call, "lab up") ? check_new_lab(call) : CTL_EXIT_OK;
 	}
 	if (args_option(call, "hosts"))
 		unsetenv("CAIRN_HOST");

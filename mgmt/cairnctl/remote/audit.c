@@ -41,7 +41,7 @@ static void add(char out[AUDIT_TEXT_BYTES], const char *before, const char *word
 /* Returns true if the argument may contain a password, although it is not a VALUE. */
 static bool may_hold_password(const struct ctl_call *call, unsigned index)
 {
-	if (strcmp(call->command->path, "redis") != 0)
+	if (!args_is_command(call, "redis"))
 		return remote_scope_has_url(call);
 	/* A user may have quoted several words as one argument. */
 	return strpbrk(call->argument[0], " \t\n") ||
@@ -92,7 +92,7 @@ static void encode(const char *text, char *out, size_t bytes)
 static bool is_own_record(const struct ctl_call *call)
 {
 	/* A new machine runs no cairnd. The step "keys" reveals secrets, and runs on a member. */
-	if (strcmp(call->command->path, "provision") == 0)
+	if (args_is_command(call, "provision"))
 		return call->argument_count == 0 || strcmp(call->argument[0], "keys") != 0;
 	return strncmp(call->command->path, "system ", 7) == 0;
 }

@@ -368,8 +368,7 @@ static int open_login(struct remote *r)
 
 static bool reads_records(const struct ctl_call *call)
 {
-	return strcmp(call->command->path, "kv import") == 0 ||
-	       strcmp(call->command->path, "kv export") == 0;
+	return args_is_command(call, "kv import") || args_is_command(call, "kv export");
 }
 
 /* open_input: what the command line names, and nothing else. */

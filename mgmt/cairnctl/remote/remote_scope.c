@@ -54,7 +54,7 @@ const char *remote_scope_file(const struct ctl_call *call, enum ctl_naming namin
 
 bool remote_scope_has_url(const struct ctl_call *call)
 {
-	return strcmp(call->command->path, "kv import") == 0 && redis_url_is(call->argument[0]);
+	return args_is_command(call, "kv import") && redis_url_is(call->argument[0]);
 }
 
 static int check_option(const struct ctl_option *option, enum ctl_role role)
