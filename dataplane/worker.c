@@ -231,6 +231,21 @@ uint64_t worker_log_lacks(const struct worker *w)
 	return log_shortfall(&w->log);
 }
 
+/* Twice the used slots plus a reserve suffice, because one pass can then relocate all data. */
+uint64_t worker_log_required_bytes(const struct worker *w)
+{
+	const struct wal *wal = w->log.wal;
+	const uint32_t reserve = 8; /* more segments than a worker ever reserves */
+	uint64_t used = wal_segment(wal) + 1 - wal_first(wal), slots = wal_segments(wal);
+	uint64_t slots_max = min_u64(2 * used + reserve, SEGMENTS_MAX);
+	uint64_t bytes = worker_log_lacks(w), segment = w->base.sb.segment_bytes;
+
+	if (bytes == 0 || slots >= slots_max)
+		return 0;
+	bytes += bytes / 8; /* the end of each segment is unused */
+	return LOG_OFFSET + min_u64(slots + (bytes + segment - 1) / segment, slots_max) * segment;
+}
+
 /* ---- for tests ------------------------------------------------------------------------------- */
 
 int64_t worker_log_slack(const struct worker *w)

@@ -127,14 +127,16 @@ bool worker_is_writing(const struct worker *w);
 bool worker_is_gathering(const struct worker *w);
 void worker_count_ends(struct worker *w, const struct worker_ends *ends);
 
-/*
- * worker_log_slack: what the log has free beyond all that must be written again to free its oldest
- * part (log/space.c): never below 0. worker_log_lacks: after worker_recover: bytes by which the
- * log must be longer so that this holds, and the view service can begin; 0, unless a release wrote
- * it that knew no such rule, or it was small and full when the node died.
- */
+/* Returns the free bytes of the log beyond those that compaction needs (log/space.c). */
 int64_t worker_log_slack(const struct worker *w);
+
+/*
+ * After worker_recover, these return the bytes that the log lacks and the device size that provides
+ * them, or 0. A log can be short if an old release wrote it, if it was small and full at a crash,
+ * or if an unsafe recovery committed its tail, which makes those keys due for relocation at once.
+ */
 uint64_t worker_log_lacks(const struct worker *w);
+uint64_t worker_log_required_bytes(const struct worker *w);
 
 /* For tests, digests and checks; never called on the hot path. */
 struct store *worker_store(struct worker *w);

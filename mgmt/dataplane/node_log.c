@@ -16,8 +16,6 @@
 #include "mgmt/dataplane/node_priv.h"
 #include "storage/blockdev_file.h"
 
-#define RESERVE_SEGMENTS 8u /* segments; more than a worker ever reserves */
-
 bool node_log_is_device(const char *path)
 {
 	struct stat st;
@@ -56,24 +54,6 @@ int node_log_grow(struct node_worker *w, const char *path)
 	return node_disk_reopen(w, path, false);
 }
 
-/*
- * Returns the size that compaction needs, or 0 if the log is large enough. Twice the used slots
- * plus a reserve always suffice, because all data can then be relocated in one pass.
- */
-static uint64_t required_bytes(const struct node_worker *w)
-{
-	const struct wal *wal = worker_wal(w->worker);
-	uint64_t used = wal_segment(wal) + 1 - wal_first(wal), slots = wal_segments(wal);
-	uint64_t slots_max = min_u64(2 * used + RESERVE_SEGMENTS, SEGMENTS_MAX),
-		 bytes = worker_log_lacks(w->worker);
-
-	if (bytes == 0 || slots >= slots_max)
-		return 0;
-	bytes += bytes / 8; /* the end of each segment is unused */
-	slots = min_u64(slots + (bytes + w->sb.segment_bytes - 1) / w->sb.segment_bytes, slots_max);
-	return LOG_OFFSET + slots * w->sb.segment_bytes;
-}
-
 /* `error` is the reason that the file cannot grow, or 0 for a block device. */
 static int fail_full(struct node_worker *w, const char *path, uint64_t wanted, int error)
 {
@@ -100,7 +80,7 @@ static int fail_full(struct node_worker *w, const char *path, uint64_t wanted, i
 int node_log_extend_if_full(struct node_worker *w, const char *path)
 {
 	_Alignas(BLOCK_BYTES) uint8_t scratch[BLOCK_BYTES];
-	uint64_t wanted = required_bytes(w), before = w->sb.device_bytes;
+	uint64_t wanted = worker_log_required_bytes(w->worker), before = w->sb.device_bytes;
 	int rc;
 
 	if (wanted == 0)

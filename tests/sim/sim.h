@@ -107,6 +107,7 @@ struct sim_node {
 	bool corrupt;	 /* a bit of a log was flipped, and the node has not started since */
 	bool suspect;	 /* sim_trust.h */
 	bool lost_state; /* it lost a log or its tail, and has not recovered yet */
+	bool recovered;	 /* an unsafe recovery wrote its logs, and it has not started since */
 	bool blank;	 /* formatted since it was a member last */
 	/* Its processes (membership/identity.c), and an older copy of its disks (sim_copy.c). */
 	uint32_t life, previous_life, lives;

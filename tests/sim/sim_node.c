@@ -398,6 +398,23 @@ static void merge_superblocks(struct sim *s, struct sim_node *n)
 	}
 }
 
+/*
+ * Extends a log that an unsafe recovery has left short, as the dataplane does. The dataplane would
+ * extend any short log, but no other start may need that (X-START).
+ */
+static int extend_log(struct sim *s, uint8_t node, struct sim_worker *w, struct superblock *sb)
+{
+	uint64_t bytes = worker_log_required_bytes(w->worker);
+	int rc;
+
+	if (!s->node[node].recovered || bytes == 0 || bytes > SIM_DEVICE_BYTES)
+		return 0;
+	sim_trace(s, "node %u extends a log to %llu bytes", node, (unsigned long long)bytes);
+	sb->device_bytes = bytes;
+	rc = superblock_advance(w->disk, s->scratch, sb, 0);
+	return rc != 0 ? rc : -ERESTART;
+}
+
 /* start_worker: what the dataplane program does before its first poll. */
 static int start_worker(struct sim *s, uint8_t node, uint16_t index)
 {
@@ -422,7 +439,8 @@ static int start_worker(struct sim *s, uint8_t node, uint16_t index)
 	sim_adversary_worker(s, node, &config);
 	sim_compare_worker(node, &config);
 	rc = sim_worker_recover(s, w, &config, &sb, sim_net_queue(s->net, n->port, index));
-	return sim_damage_on_recovery(s, node, index, rc);
+	rc = sim_damage_on_recovery(s, node, index, rc);
+	return rc != 0 ? rc : extend_log(s, node, w, &sb);
 }
 
 /* disk_time: start-up blocks on the disk, whose own time has gone on: one more read tells. */
@@ -443,7 +461,7 @@ static void restarted(struct sim *s, struct sim_node *n)
 {
 	n->up = true;
 	n->paused_ns = n->stale_ns = 0;
-	n->retired = n->corrupt = n->has_bad_spill = false;
+	n->retired = n->corrupt = n->recovered = n->has_bad_spill = false;
 	n->restart_ns = SIM_NEVER;
 	n->disk_error_ns = SIM_NEVER;
 	n->member_epoch = 0;

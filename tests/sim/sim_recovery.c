@@ -59,8 +59,10 @@ static enum sim_recovery recover_node(struct sim *s, struct rng *r, uint8_t node
 		cluster = s->node[node].cluster;
 		result = sim_survivor_recover(&logs, together, &cut, &cluster);
 	} while (result == SIM_RECOVERY_CUT);
-	if (result == SIM_RECOVERY_DONE)
+	if (result == SIM_RECOVERY_DONE) {
 		s->node[node].cluster = cluster;
+		s->node[node].recovered = true;
+	}
 	return result;
 }
 
