@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Downloads third-party programs and tests from this machine's package sources. They are cached
 next to the build directory, and never installed."""
+import fcntl
 import glob
 import os
 import re
@@ -21,8 +22,11 @@ def once(build, name, make):
     """Returns the cached directory of that name, which make(directory) fills on first use."""
     cache = os.path.join(os.path.dirname(os.path.abspath(build)), "fetched")
     directory = os.path.join(cache, name)
-    if not os.path.exists(directory):
-        os.makedirs(cache, exist_ok=True)
+    os.makedirs(cache, exist_ok=True)
+    with open(directory + ".lock", "w") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)  # another test may be fetching the same files
+        if os.path.exists(directory):
+            return directory
         partial = tempfile.mkdtemp(dir=cache)
         try:
             make(partial)
