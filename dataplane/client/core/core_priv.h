@@ -244,6 +244,7 @@ struct client_core {
 	uint32_t origin;		  /* of its data (wire_origin); 0: nobody has told */
 	uint16_t heirs;	     /* bitmap of those whose cluster goes on with this one's data */
 	bool restores;	     /* it is let into a cluster that lacks its data still */
+	bool unrestored;     /* the cluster was closed when the last session opened */
 	uint64_t stranger;   /* another cluster that was heard since this one was */
 	uint64_t asked_ns;   /* when something was sent last */
 	uint64_t silence_ns; /* of asking, since this cluster had a session last */

@@ -40,6 +40,7 @@ static void forget_cluster(struct client_core *c)
 	c->shard_count = c->config.shard_count;
 	c->answered = c->heirs = 0;
 	c->origin = 0;
+	c->unrestored = false;
 	c->clusters++;
 	c->stranger = 0;
 	c->silence_ns = 0;
@@ -89,12 +90,7 @@ void client_core_restores(struct client_core *c)
 
 bool client_core_unrestored(const struct client_core *c)
 {
-	bool closed = false;
-
-	for (uint32_t i = 0; i < c->session_count; i++)
-		closed |= c->sessions[i].state == SESSION_OPEN &&
-			  (c->sessions[i].knows & WIRE_KNOWS_CLOSED) != 0;
-	return closed;
+	return c->unrestored;
 }
 
 uint64_t client_core_silence_ns(const struct client_core *c)

@@ -209,6 +209,7 @@ static void on_opened(struct client_core *c, struct server_session *ss, uint8_t 
 	c->origin = m->ts.writer ? m->ts.writer : c->origin;
 	session_opened(c, ss, m, incarnation);
 	ss->knows = m->value[WIRE_OPENED_KNOWS];
+	c->unrestored = (ss->knows & WIRE_KNOWS_CLOSED) != 0;
 	ss->release = wire_release(m);
 	retry_opened(c, ss, was);
 	s->window_max = min_u32(window, s->window_max);

@@ -101,6 +101,26 @@ static void test_open_then_put(void **state)
 	assert_int_equal(client_core_deadline_ns(r->core) < r->now_ns, 0);
 }
 
+/* The client ends its sessions when it switches to shared memory, possibly after its last write. */
+static void test_unrestored_outlives_the_session(void **state)
+{
+	struct rig *r = *state;
+
+	client_core_restores(r->core);
+	for (uint64_t id = 1; id <= 2; id++) {
+		const bool is_closed = id == 1;
+
+		memset(r->knows, is_closed ? WIRE_KNOWS_CLOSED : 0, sizeof(r->knows));
+		assert_int_equal(submit(r, WIRE_PUT, "k", 42), STATUS_OK);
+		answer_open(r);
+		assert_true(pull(r));
+		answer(r, r->header.session, r->seen[0].id, STATUS_OK);
+		(void)expect(r, 42, STATUS_OK);
+		assert_true(client_core_end_sessions(r->core, r->server, r->now_ns));
+		assert_int_equal(client_core_unrestored(r->core), is_closed);
+	}
+}
+
 static void test_fields_of_each_type(void **state)
 {
 	struct rig *r = *state;
@@ -914,6 +934,7 @@ int main(void)
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, rig_teardown)
 	const struct CMUnitTest tests[] = {
 		TEST(test_open_then_put),
+		TEST(test_unrestored_outlives_the_session),
 		TEST(test_fields_of_each_type),
 		TEST(test_batching),
 		TEST(test_small_way),
