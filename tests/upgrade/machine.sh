@@ -29,7 +29,7 @@ if [ -n "$new" ]; then # none of this machine's services, nor what is for device
 	units=$root/etc/systemd/system
 	echo "$2" > "$root/etc/hostname"
 	rm -rf "$units"/*.wants "$units"/*.requires "$root/usr/sbin/policy-rc.d" "$root/etc/fstab" \
-		"$root/root/.ssh" "$root/var/lib/man-db/auto-update" # nor pages to index
+		"$root"/root/.{ssh,bashrc} "$root/var/lib/man-db/auto-update" # nor pages to index
 	for name in getty.target dbus.{service,socket} systemd-{logind,udevd,networkd}.service; do
 		ln -sf /dev/null "$units/$name"
 	done
