@@ -21,9 +21,9 @@ SHELL = "lock", "job", "--ttl", "1m", "--", "sh", "-c"
 SIGNAL_PRINTER = """
 import os, signal
 signal.pthread_sigmask(signal.SIG_BLOCK, wanted := {signal.SIGINT, signal.SIGUSR1, signal.SIGTERM})
-print(os.getpid(), flush=True)
+os.write(1, f"{os.getpid()}\\n".encode())
 while (number := signal.sigwait(wanted)) != signal.SIGTERM:
-    print(number.name, flush=True)
+    os.write(1, f"{number.name}\\n".encode())
 """
 
 
