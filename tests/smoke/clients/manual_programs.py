@@ -35,7 +35,7 @@ if (cairn_connect(&options, &c) != 0) return 1;
 """
 # By page: the code before and after the fragment.
 C_FRAGMENTS = {
-    "kernel-bypass": ('struct cairn_bytes key = cairn_text("greeting");',
+    "kernel-bypass": ('struct cairn_bytes key = cairn_text("config/mode");',
                       "DONE(result.status == CAIRN_OK);"),
     "leases": ("", "DONE(result.status == CAIRN_OK);"),
     "locks": ("#define do_work(token) DONE(token > 0)", ""),
