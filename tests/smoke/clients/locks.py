@@ -55,6 +55,14 @@ def dead_client(lab):
     expect(not lab.version("changed").endswith(".255.1"), "the version is provisional")
 
 
+def has_read_only_view(lab):
+    """Health reports READ_ONLY earlier. A read at that time would start the resolver, whose unlocks
+    could not finish (C-UNDECIDED)."""
+    status = lab.nodes()[0]
+    own, other = status["members"][:2]
+    return other["role"] == "out" and own["epoch"] == status["cluster"]["epoch"]
+
+
 def read_only(lab):
     """Reads, listings and backups need no resolver, which cannot write."""
     lab.up_patient("--witness")
@@ -66,7 +74,7 @@ def read_only(lab):
         first.socket.sendall(encode("SET", "in-flight", "new"))
         second.socket.sendall(encode("DEL", "deleted"))
         lab.ctl("lab", "kill", 1, code=0)
-        until(lambda: lab.ctl("health").out.startswith("READ_ONLY"), 60, "the cluster is read-only")
+        until(lambda: has_read_only_view(lab), 60, "node 0 installs the read-only view")
     with Client(lab.redis(0)) as client:
         values = [client("GET", key) for key in KEYS]
         expect(values == VALUES == client("MGET", *KEYS), f"the values are {values}")
