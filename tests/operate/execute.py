@@ -7,6 +7,7 @@ from commands import COMMANDS
 
 UNCHANGED = 2, 3, 4, 5, 6  # exit codes
 UNCHANGED_TEXT = re.compile(r"nothing (was|has been) changed")
+RETRY_SECONDS = 11  # a node retries a membership command for 20 election timeouts
 
 background = ThreadPoolExecutor()
 
@@ -44,7 +45,7 @@ def prepare(w, words, in_background=False, interrupt=None):
         result = w.ctl(*words, data=data, interrupt=interrupt)
         happened = has_happened(call, result)
         for fact, change in changes.items():
-            w.model.finish(fact, change, happened)
+            w.model.finish(fact, change, happened, RETRY_SECONDS * ("CAIRN-0313" in result.err))
         w.touched |= {fact[0] for fact in changes}
         if command and command.is_resumable and happened is None and line not in w.unfinished:
             w.unfinished.append(line)

@@ -29,6 +29,7 @@ class Change:
 class Model:
     def __init__(self):
         self.changes = {}
+        self.pending_until = 0
 
     def facts(self, *prefix):
         return [fact for fact in list(self.changes) if fact[:len(prefix)] == prefix]
@@ -43,13 +44,14 @@ class Model:
         change = self.begin(fact, value)
         change.end, change.is_certain = change.start, not isinstance(value, Maybe)
 
-    def finish(self, fact, change, happened):
-        """`happened` is None if the outcome is unknown."""
+    def finish(self, fact, change, happened, pending_seconds=0):
+        """`happened` is None if the outcome is unknown. The change may then remain pending."""
         if happened is False:
             change.values = OneOf()
         # A write may wait in a stopped node's socket, and overwrite a later one.
         if happened is not None or fact[0] != "key":
-            change.end = time.time()
+            change.end = time.time() + pending_seconds
+            self.pending_until = max(self.pending_until, change.end)
         change.is_certain = bool(happened) and not isinstance(change.values, Maybe)
 
     def possible(self, fact, start=None, end=math.inf):

@@ -110,6 +110,8 @@ def repair(w):
         if is_full and w.ctl("kv", "del", "--prefix", "filler/", "--yes", "-t", "1s").code == 0:
             is_full = False
             faults.undo(w, ["store"])
+        elif is_healthy(w) and time.time() < w.model.pending_until:
+            time.sleep(0.3)
         elif is_healthy(w) and not is_full and not w.unfinished:
             break
         elif is_full and w.is_writable:
