@@ -8,11 +8,11 @@ import re
 
 import faults
 from application import KINDS
-from commands import COMMANDS, is_scheduled
+from commands import COMMANDS, is_scheduled, outsiders
 
 THEMES = "nodes", "settings", "credentials", "backups", "faults"
 INVALID = ("node drain node9", "node stop 9", "node remove '' --yes", "node add root@nowhere",
-           "node replace node9 root@node3 --yes", "node wipe root@{node} --yes",
+           "node replace node9 root@{blank} --yes", "node wipe root@{node} --yes",
            "node address {node} 10.77.0.999 --yes", "cluster copies 0", "cluster copies 9",
            "cluster copies two", "leader transfer node9", "config set redis.script_ms=fast",
            "config set redis.script_ms=100 redis.scripts_ms=100", "config set node.id=5",
@@ -90,7 +90,10 @@ class Drawer:
         members = [n for n in self.w.nodes() if self.w.model.is_surely(("member", n), True)]
         if not self.w.is_writable or self.w.jobs or not members:
             return None
-        return "invalid " + self.random.choice(INVALID).format(node=self.random.choice(members))
+        # With a host that has joined, node replace counts as the repetition of a replacement.
+        blank = next(iter(outsiders(self.w, False)), "nowhere")
+        return "invalid " + self.random.choice(INVALID).format(node=self.random.choice(members),
+                                                               blank=blank)
 
     def application(self):
         return f"application {self.random.choice(KINDS)}"

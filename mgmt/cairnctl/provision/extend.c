@@ -361,7 +361,7 @@ static int recall_plan(struct extend *e)
 	output_note("continuing with %s; the host keeps the settings that it has",
 		    plan_node_name(&e->host));
 	if (e->old && !members_find(e->status, e->old))
-		output_note("the cluster no longer has a node '%s'", e->old);
+		output_note("the cluster has no node '%s', so no node is removed", e->old);
 	return check_conflicts(e);
 }
 
