@@ -47,11 +47,13 @@ def result(child, secs):
 
 
 def memory(lab):
-    """KiB that the lab's processes have."""
+    """KiB that the lab's processes have allocated. The resident size would also grow as a node
+    first uses the rings and tables that it has sized at its start."""
     total = 0
     for pid in lab.processes():
         with open(f"/proc/{pid}/status") as f:
-            total += sum(int(line.split()[1]) for line in f if line.startswith("VmRSS"))
+            total += sum(int(line.split()[1]) for line in f
+                         if line.startswith(("VmData", "RssShmem")))
     return total
 
 
