@@ -208,7 +208,7 @@ def all_restart(operator):
 def one_lost(operator):
     operator.lab.ctl("lab", "kill", "all", code=0)
     lose(operator.lab, 3)
-    operator.leads_to("Replacing a machine or disk")
+    operator.leads_to("disk")  # the link to replace-disk.md
     new_disk(operator, 3)
     check_keys(operator, 0, 1, 2, *([] if RAFT else [3]))
 
