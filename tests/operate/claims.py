@@ -11,6 +11,7 @@ from observe import EVERYTHING, data_command, observe
 ACCEPTING = "HEALTHY", "WARNINGS", "DEGRADED"
 REFUSING = "READ_ONLY", "RECOVERING", "NO_QUORUM"
 EXIT_CODES = {"HEALTHY": 0, "WARNINGS": 8, "DEGRADED": 8, "UNREACHABLE": 6}
+LEASE_SECONDS = 2  # after the loss of their quorum, the members serve until their leases end
 TICK = "key", "data/tick"
 
 
@@ -147,6 +148,9 @@ def check_access(w):
 def check_still_serving(w, result):
     """A command that stops a cluster's writes has been forced to, or prints a warning."""
     if "--force" in result.words or re.search(r"\bwarning\b", result.err):
+        w.warned_at = result.end
+        return
+    if result.start < w.warned_at + LEASE_SECONDS:
         return
 
     def objection():
