@@ -159,7 +159,7 @@ const char *cluster_result_text(uint8_t code)
 				     "updates would stop"),
 		[COMMAND_QUORUM] =
 			"refused: a majority of the remaining voters would not be reachable",
-		[COMMAND_NOT_READY] = "refused: the node has not caught up yet",
+		[COMMAND_NOT_READY] = "refused: the node has not caught up yet, or is a witness",
 		[COMMAND_BAD] = "refused: a value is out of range",
 	};
 
