@@ -465,7 +465,7 @@ int ask_command(const struct ctl_call *call, const json_t *answer, const char *a
 		rc = exit_of(id);
 	if (rc == CTL_EXIT_UNKNOWN)
 		output_fail(CTL_EXIT_UNKNOWN, "CAIRN-0313", "cairnctl node list; cairnctl events",
-			    "timed out; the command may have been applied, or may be applied later");
+			    "timed out; the command may have been applied, or may apply later");
 	else if (rc != CTL_EXIT_OK)
 		output_fail((enum ctl_exit)rc, id, ask_text(a.error, CTL_FIELD_CURE, NULL), "%s",
 			    ask_text(a.error, CTL_FIELD_TEXT, "refused"));
