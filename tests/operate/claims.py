@@ -148,9 +148,8 @@ def check_access(w):
 def check_still_serving(w, result):
     """A command that stops a cluster's writes has been forced to, or prints a warning."""
     if "--force" in result.words or re.search(r"\bwarning\b", result.err):
-        w.warned_at = result.end
-        return
-    if result.start < w.warned_at + LEASE_SECONDS:
+        time.sleep(LEASE_SECONDS)
+        check_status(w)
         return
 
     def objection():

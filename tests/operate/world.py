@@ -72,7 +72,6 @@ class World:
         self.has_wrong_dates = False  # a node's clock has been wrong
         self.has_new_secrets = False  # the applications have the secrets of keys rotate --all
         self.was_filled = False  # the store has been full
-        self.warned_at = 0  # when a command was last forced, or printed a warning
         self.witnesses = set()
         self.application = None
         self.count = 0
