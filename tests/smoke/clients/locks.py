@@ -75,6 +75,7 @@ def read_only(lab):
         second.socket.sendall(encode("DEL", "deleted"))
         lab.ctl("lab", "kill", 1, code=0)
         until(lambda: has_read_only_view(lab), 60, "node 0 installs the read-only view")
+        until(lambda: lab.ctl("health").out.startswith("READ_ONLY"), 60, "the cluster is read-only")
     with Client(lab.redis(0)) as client:
         values = [client("GET", key) for key in KEYS]
         expect(values == VALUES == client("MGET", *KEYS), f"the values are {values}")
