@@ -131,7 +131,7 @@ class Guest:
         return dataplane["pid"]
 
     def stop(self):
-        self.shell("cairnctl node stop && kill $! && wait")
+        self.shell("cairnctl node stop --yes && kill $! && wait")
 
     def ctl(self, *args, data):
         return self.lab.ctl(*args, "--endpoints", "10.99.0.1:7400", data=data, code=0).out
