@@ -51,6 +51,12 @@ def check_status(w):
     return w.insist("status", lambda: object_to_status(w))
 
 
+def check_status_after_leases(w):
+    """For steps that may cost the quorum. A write that succeeds at once does not disprove that."""
+    time.sleep(LEASE_SECONDS)
+    check_status(w)
+
+
 def check_recent_status(w):
     """For steps that should not change the status. Asking for it is the most expensive part of a
     step, so a recent one is used again if the cluster is at rest and a write agrees with it."""
@@ -148,8 +154,7 @@ def check_access(w):
 def check_still_serving(w, result):
     """A command that stops a cluster's writes has been forced to, or prints a warning."""
     if "--force" in result.words or re.search(r"\bwarning\b", result.err):
-        time.sleep(LEASE_SECONDS)
-        check_status(w)
+        check_status_after_leases(w)
         return
 
     def objection():

@@ -98,6 +98,14 @@ def run_command(w, words, interrupt=None):
     return f"exit {result.code}"
 
 
+def inject_fault(w, name, nodes):
+    was_healthy = w.health.code == 0
+    faults.inject(w, name, nodes)
+    claims.check_status(w)
+    if w.is_writable and not was_healthy:
+        claims.check_status_after_leases(w)
+
+
 def perform(w, verb, words):
     """Returns a short description of the outcome, or None if the step was skipped."""
     if verb == "cairnctl" and words[-1] != "&":
@@ -129,7 +137,8 @@ def perform(w, verb, words):
     elif verb == "undo" and words[0] in w.faults:
         faults.undo(w, words)
     elif verb not in ("restore", "undo") and faults.is_possible(w, verb, words):
-        faults.inject(w, verb, words)
+        inject_fault(w, verb, words)
+        return outcome
     else:
         return None
     claims.check_status(w)
