@@ -90,6 +90,8 @@ const char *access_error_line(const struct process *p, char out[ACCESS_ERROR_BYT
 {
 	const char *line = p->error ? strerror(p->error) : access_error_find(p->errors);
 
+	if (!line && !p->errors[0])
+		line = "the command ended without a message";
 	snprintf(out, ACCESS_ERROR_BYTES, "%.*s", ACCESS_ERROR_BYTES - 1, line ? line : p->errors);
 	out[strcspn(out, line ? ";\r\n" : "\r\n")] = '\0';
 	return out;
