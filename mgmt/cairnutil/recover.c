@@ -418,11 +418,16 @@ static void report_key(const uint8_t *key, uint32_t key_bytes, bool is_rolled_ba
 static int begin_anew(struct recovery *r)
 {
 	struct survivor *s = &r->survivor;
+	struct membership_node *self = &s->state.node[first(r)->node];
+	struct membership_state initial;
 	int rc;
 
+	config_founding(&r->config, (enum membership_engine)first(r)->engine, &initial);
+	if (is_alone(r) && self->want == WANT_NONE) /* its removal erased its name and address */
+		*self = initial.node[first(r)->node];
 	if (!s->agreed) {
 		/* Founded, and nothing happened since. */
-		config_founding(&r->config, (enum membership_engine)first(r)->engine, &s->state);
+		s->state = initial;
 		s->state.versions_above = first(r)->versions_above;
 		s->state.closed = s->state.versions_above != 0;
 		s->stream[0].group[SURVIVOR_VIEW].last = 1;

@@ -61,6 +61,7 @@ smoke_tests = {
     'rebuilt': {'timeout': 120},
     'reclaim': {'timeout': 180},
     'recovery': {'timeout': 120, 'short': ['hermes']},
+    'removed': {'timeout': 120},
     'rot': {'timeout': 180},
     'salvage': {'timeout': 180},
     'start': {'timeout': 120},

@@ -331,10 +331,10 @@ static int append_all(struct survivor *s)
 
 /* ---- superblocks ----------------------------------------------------------------------------- */
 
-/* All streams get the same incarnation, as at a normal start. */
+/* All streams get the same incarnation. No view would admit one at or below the node's floor. */
 static uint32_t next_incarnation(const struct survivor *s)
 {
-	uint32_t newest = 0;
+	uint32_t newest = s->state.node[s->stream[0].sb.node].floor;
 
 	for (uint16_t i = 0; i < streams(s); i++)
 		newest = max_u32(newest, s->stream[i].sb.incarnation);
