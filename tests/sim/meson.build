@@ -232,6 +232,10 @@ if not meson.is_cross_build()
   test('sim_narrow_pass', cairn_sim, suite: 'sim', args: ['--seed', '170430550388'])
   # Two shards with equally many keys differ in bytes, and that skew fills the quota for one poll.
   test('sim_byte_skew', cairn_sim, suite: 'sim', args: ['--seed', '170430549725'])
+  # The only data that survives is on a node that knows of its own removal.
+  test('sim_removed_survivor', cairn_sim, suite: 'sim', args: ['--seed', '2930617519'])
+  # The data outgrows a removed node that still receives Raft entries. Its removal must finish.
+  test('sim_outgrown_after_removal', cairn_sim, suite: 'sim', args: ['--seed', '2930618920'])
   test('sim_hot', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,
     args: ['--only', 'hot', '--seeds', '8', '--combined-min', '1000'])
   test('sim_settings', python, suite: 'sim', args: [files('settings.py'), cairn_sim])

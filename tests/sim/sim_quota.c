@@ -76,6 +76,19 @@ static bool lags(const struct sim *s, const struct worker *w)
 	return false;
 }
 
+/*
+ * A removed node no longer limits the quota once it has left the view. Its Raft leaders still send
+ * it entries for a while, but nothing waits for it to apply them.
+ */
+static bool has_left(const struct sim *s, uint8_t node)
+{
+	const struct membership_state *state = &s->service.newest;
+	const struct membership_node *n = &state->node[node];
+
+	return (n->want == WANT_NONE || (n->flags & MEMBER_LEAVING)) &&
+	       !((state->members | state->shadows) & sim_bit(node));
+}
+
 /* A Hermes node must first show that the cluster survives its failed join, and that it retries. */
 static bool needs_operator(const struct sim *s, uint8_t node)
 {
@@ -231,7 +244,8 @@ void sim_quota_poll(struct sim *s, uint8_t node, uint16_t worker)
 	has_space = s->plan.ballast != 0 && sim_quota_has_space(s, w, 0);
 	sim_quota_note_absence(s, node, worker);
 	see_failure(s, node, w);
-	if (w->shards.failed_allocations != 0 && (s->quota.lagged || lags(s, w)))
+	if (w->shards.failed_allocations != 0 &&
+	    (s->quota.lagged || lags(s, w) || has_left(s, node)))
 		w->shards.failed_allocations = 0;
 	if (w->shards.failed_allocations != 0 && !s->quota.was_exceeded)
 		sim_fail(s, FAILURE_STALL, "X-QUOTA: worker %u of node %u cannot store an update",
