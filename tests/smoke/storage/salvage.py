@@ -2,6 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """salvage.py BUILD_DIR: every log of a cluster with two workers is corrupt, and `cairnutil recover`
 merges them. The recovered node, now the only member, is then damaged again and salvaged alone."""
+import ctypes
 import glob
 import os
 import re
@@ -131,6 +132,13 @@ def corrupt_membership(lab):
     path.write_bytes(content)
 
 
+def exchange(first, second):
+    """Swaps two absolute paths atomically, even if only one of them is a directory."""
+    rename_exchange = 2
+    expect(ctypes.CDLL(None).renameat2(0, bytes(first), 0, bytes(second), rename_exchange) == 0,
+           f"{first} and {second} are exchanged")
+
+
 def marker_is_retried(lab):
     """A failed update of the marker is repeated although the membership does not change."""
     marker, log = Path(data(lab, 0), "sole-data-node"), Path(lab.dir, "node0", "cairnd.log")
@@ -138,8 +146,10 @@ def marker_is_retried(lab):
     lab.ctl("cluster", "copies", 3, code=0)
     lab.ctl("cluster", "copies", 2, code=0)
     until(lambda: "marker_not_updated" in log.read_text(), 30, "the node reports the failure")
-    marker.rmdir()
-    marker.touch()
+    # If the path were absent for a moment, a retry could succeed and no other would follow.
+    replacement = Path(lab.dir, "marker")
+    replacement.touch()
+    exchange(marker, replacement)
     until(lambda: not marker.exists(), 30, "the node deletes the outdated marker")
 
 
