@@ -102,13 +102,14 @@ static __attribute__((noinline)) bool awaits_sweep(struct shards *s, uint16_t sh
 }
 
 /*
- * The coordinator may have reused the space of tombstones that this node's sweep has yet to visit.
- * Returns false if the INV must wait for the log.
+ * The coordinator may have used the space that tombstones or abandoned uploads still take here.
+ * Returns false if the INV must wait for the log, or for its retransmission.
  */
 static __attribute__((noinline)) bool reserve_after_reclaim(struct shards *s, uint16_t shard,
 							    const struct keyed_message *in,
 							    struct event *ev)
 {
+	uint64_t loose_bytes = s->log->bodies->loose_bytes;
 	uint32_t key_budget = 1;
 
 	while (!ev->entry && s->unreclaimable_ns != s->base->now_ns) {
@@ -116,6 +117,8 @@ static __attribute__((noinline)) bool reserve_after_reclaim(struct shards *s, ui
 			return false;
 		if (!shards_reclaim(s))
 			s->unreclaimable_ns = s->base->now_ns;
+		if ((in->m.flags & WIRE_META) && s->log->bodies->loose_bytes < loose_bytes)
+			return false; /* the INV's own body may have been dropped */
 		if (!shards_step_fits(s, shard, ev))
 			return false;
 		ev->entry = reserve_entry(s, in, &key_budget);

@@ -167,8 +167,8 @@ bool shards_step_fits(struct shards *s, uint16_t shard, struct event *ev);
 void shards_apply(struct shards *s, struct event *ev);
 
 /*
- * Collects one tombstone ahead of the sweep, because a committed Raft entry or an INV needs its
- * space. The log must have space for a step. Returns false if no tombstone can be collected.
+ * Frees space for a committed Raft entry or an INV: one tombstone, or else the unreferenced bodies.
+ * The log must have space for a step. Returns false if nothing can be collected.
  */
 bool shards_reclaim(struct shards *s);
 

@@ -303,16 +303,6 @@ static inline void supply_entry(struct shards *s, uint16_t shard, struct event *
 		shards_apply(s, ev);
 }
 
-/* Drops large values that no key or entry needs, and returns whether there were any. */
-static bool reclaim_bodies(struct shards *s)
-{
-	uint64_t before = s->log->bodies->loose_bytes;
-
-	if (!s->base->failed && !s->base->apart)
-		log_body_collect(s->log, 0, s->base->config.retransmit_ns);
-	return s->log->bodies->loose_bytes < before;
-}
-
 /*
  * A follower that catches up creates tombstones faster than its sweep collects them, so it can hold
  * many more than the leader did. Returns false if the entry must wait for the log.
@@ -320,7 +310,7 @@ static bool reclaim_bodies(struct shards *s)
 static __attribute__((noinline)) bool supply_after_reclaim(struct shards *s, uint16_t shard,
 							   struct event *ev)
 {
-	while (!ev->entry && (shards_reclaim(s) || reclaim_bodies(s))) {
+	while (!ev->entry && shards_reclaim(s)) {
 		if (!shards_step_fits(s, shard, ev)) {
 			s->stalled |= 1ull << shard;
 			return false;

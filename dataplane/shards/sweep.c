@@ -129,6 +129,7 @@ static bool reclaim_entry(struct shards *s, uint32_t index)
 bool shards_reclaim(struct shards *s)
 {
 	uint32_t keys_end = store_usage(s->store).keys_end, left = keys_end;
+	uint64_t loose_bytes = s->log->bodies->loose_bytes;
 
 	if (s->base->failed || s->base->apart)
 		return false;
@@ -142,7 +143,8 @@ bool shards_reclaim(struct shards *s)
 		if (index != end && reclaim_entry(s, index))
 			return true;
 	}
-	return false;
+	log_body_collect(s->log, 0, s->base->config.retransmit_ns);
+	return s->log->bodies->loose_bytes < loose_bytes;
 }
 
 /* fits: all that a step may log; most often the last one has found that (step.c). */
