@@ -238,6 +238,8 @@ if not meson.is_cross_build()
   test('sim_outgrown_after_removal', cairn_sim, suite: 'sim', args: ['--seed', '2930618920'])
   # Abandoned uploads take the memory that a nearly full Hermes member needs for an INV.
   test('sim_inv_needs_memory', cairn_sim, suite: 'sim', args: ['--seed', '10087'])
+  # In a read-only view, a shadow repeats a commit and restarts before its copy is durable.
+  test('sim_shadow_repeats_commit', cairn_sim, suite: 'sim', args: ['--seed', '2930630192'])
   test('sim_hot', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,
     args: ['--only', 'hot', '--seeds', '8', '--combined-min', '1000'])
   test('sim_settings', python, suite: 'sim', args: [files('settings.py'), cairn_sim])

@@ -370,7 +370,9 @@ static void on_val(struct sim *s, uint8_t node, const struct wire_header *h,
 				      "%u has not acknowledged in epoch %#x",
 				      node, key, ts_text(text, m->ts), n, h->epoch);
 	}
-	keep(s, node, key, m->ts);
+	/* A shadow may repeat a commit that it learned from its donor and has yet to log. */
+	if (!v->read_only || !(v->shadows >> node & 1))
+		keep(s, node, key, m->ts);
 	commit(s, node, key, m->ts, "validates the update");
 }
 
