@@ -83,11 +83,12 @@ struct superblock {
 
 #define FEATURE_RAISED_0_5 0x1000u /* the cluster version may be 0.5.0 or later */
 #define FEATURE_RAISED_0_6 0x2000u /* the cluster version may be 0.6.0 or later */
+#define FEATURE_RAISED_0_7 0x4000u /* the cluster version may be 0.7.0 or later */
 
 #define FEATURES_KNOWN                                                                            \
 	(FEATURE_BODIES | FEATURE_VERSIONS | FEATURE_BEGUN | FEATURE_EDITS | FEATURE_SEALS |      \
 	 FEATURE_EVIDENCE | FEATURE_LOCKS | FEATURE_PRUNING | FEATURE_SEQUENCE | FEATURE_RAISED | \
-	 FEATURE_LONG | FEATURE_RAISED_0_5 | FEATURE_RAISED_0_6)
+	 FEATURE_LONG | FEATURE_RAISED_0_5 | FEATURE_RAISED_0_6 | FEATURE_RAISED_0_7)
 
 /*
  * Returns the features that a log needs before it records this cluster version (enum release). An
