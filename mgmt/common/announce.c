@@ -2,8 +2,12 @@
 #include "mgmt/common/announce.h"
 
 #include <arpa/inet.h>
+#include <ifaddrs.h>
+#include <net/if.h>
 #include <stdlib.h>
 #include <string.h>
+
+#include "mgmt/common/service_address.h"
 
 #define DIGITS	   "0123456789"
 #define HOST_CHARS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ.-_" DIGITS
@@ -58,4 +62,74 @@ const char *announce_check_names(const char *names)
 			return "uses the reserved prefix \"" RESERVED "\"";
 	}
 	return NULL;
+}
+
+/* ---- choosing ---- */
+
+static bool is_remote(const struct config_endpoint *e)
+{
+	return config_endpoint_is_host(e) && !config_endpoint_is_loopback(e);
+}
+
+/* Prefers IPv4, which a listener on "::" also accepts. */
+static struct config_endpoint find_interface_address(bool allow_ipv6)
+{
+	struct config_endpoint best = { .ip = INADDR_LOOPBACK };
+	struct ifaddrs *all;
+
+	if (getifaddrs(&all) < 0)
+		return best;
+	for (const struct ifaddrs *i = all; i; i = i->ifa_next) {
+		int family = i->ifa_addr && (i->ifa_flags & IFF_UP) ? i->ifa_addr->sa_family : 0;
+		struct sockaddr_storage address = { 0 };
+
+		if ((family != AF_INET && (family != AF_INET6 || !allow_ipv6)) ||
+		    strcmp(i->ifa_name, SERVICE_ADDRESS_LABEL) == 0)
+			continue;
+		memcpy(&address, i->ifa_addr,
+		       family == AF_INET ? sizeof(struct sockaddr_in)
+					 : sizeof(struct sockaddr_in6));
+		struct config_endpoint e = config_endpoint_from_socket(&address);
+		bool is_link_local = e.is_ipv6 && e.ipv6[0] == 0xfe;
+
+		if (is_remote(&e) && !is_link_local &&
+		    (!is_remote(&best) || (best.is_ipv6 && !e.is_ipv6)))
+			best = e;
+	}
+	freeifaddrs(all);
+	return best;
+}
+
+static struct config_endpoint find_own_address(const struct config *c, struct config_endpoint at)
+{
+	const struct config_endpoint *control = &c->control_listen;
+	const struct config_endpoint data = { .ip = c->net_address.ip };
+
+	if (config_endpoint_is_host(&at))
+		return at;
+	if (control->port != 0 && is_remote(control) && (at.is_ipv6 || !control->is_ipv6))
+		return *control;
+	if (config_is_udp(c) && is_remote(&data))
+		return data;
+	return find_interface_address(at.is_ipv6);
+}
+
+struct announce announce_choose(const struct config *c, struct config_endpoint at, bool tls)
+{
+	bool has_tls_setting = tls && c->redis_tls_announce[0] != 0;
+	/* The port in announce belongs to listen, unless the gateway has only tls_listen. */
+	bool describes_tls = has_tls_setting || c->redis_listen.port == 0;
+	const struct config_endpoint *described =
+		describes_tls ? &c->redis_tls_listen : &c->redis_listen;
+	struct announce chosen = { 0 };
+
+	(void)announce_parse(has_tls_setting ? c->redis_tls_announce : c->redis_announce, &chosen);
+	if (chosen.port == 0 || at.port == 0 || !config_endpoint_equal(&at, described))
+		chosen.port = at.port;
+	if (chosen.host[0] == 0) {
+		at = find_own_address(c, at);
+		config_endpoint_host(&at, chosen.host);
+		chosen.is_automatic = true;
+	}
+	return chosen;
 }

@@ -1,16 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* announce.h: the syntax of the [redis] settings that a gateway reports to Sentinel clients. */
+/* announce.h: the addresses and service names that a node reports to Redis clients. */
 #ifndef CAIRN_MGMT_COMMON_ANNOUNCE_H
 #define CAIRN_MGMT_COMMON_ANNOUNCE_H
 
-#include <stdbool.h>
-#include <stdint.h>
+#include "mgmt/common/config.h"
 
 #define ANNOUNCE_HOST_BYTES 254u
 
 struct announce {
 	char host[ANNOUNCE_HOST_BYTES]; /* without brackets; empty if not given */
 	uint16_t port;			/* 0 if not given */
+	bool is_automatic;		/* announce_choose() found no setting for the host */
 };
 
 /*
@@ -18,6 +18,15 @@ struct announce {
  * brackets. Returns false for anything else, including a wildcard address.
  */
 bool announce_parse(const char *text, struct announce *ret_announce);
+
+/*
+ * Choose the address that Sentinel and cluster clients receive for the listener at `at`.
+ *
+ * The host comes from [redis] tls_announce or announce, or else from `at`. A wildcard is replaced
+ * with the first non-loopback address among [control] listen, a udp: device and the interfaces that
+ * are up. A port in those settings applies only to [redis] listen or tls_listen.
+ */
+struct announce announce_choose(const struct config *c, struct config_endpoint at, bool tls);
 
 /* Check a list of service names, separated by spaces. Returns NULL, or the reason for refusal. */
 const char *announce_check_names(const char *names);

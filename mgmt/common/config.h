@@ -139,8 +139,10 @@ struct config {
 	char redis_endpoints[CONFIG_PATH_BYTES];
 	char redis_announce[CONFIG_PATH_BYTES], redis_tls_announce[CONFIG_PATH_BYTES];
 	char redis_service_names[CONFIG_PATH_BYTES];
-	uint64_t redis_address;	     /* host byte order; 0: none */
-	uint64_t redis_cluster_mode; /* 0 or 1 */
+	uint64_t redis_address;				     /* host byte order; 0: none */
+	uint64_t redis_cluster_mode;			     /* 0 or 1 */
+	uint64_t redis_cluster_port, redis_cluster_tls_port; /* the first of each range; 0: none */
+	uint64_t redis_cluster_masters, redis_cluster_database;
 
 	char hosted_listen[CONFIG_ENDPOINT_BYTES], hosted_server[CONFIG_PATH_BYTES];
 	char hosted_addresses[CONFIG_PATH_BYTES];
@@ -205,6 +207,10 @@ bool config_key_is_default(const struct config *c, uint32_t index);
 /* config_has_redis: it wants a gateway. config_same_redis: both say the same in [redis]. */
 bool config_has_redis(const struct config *c);
 bool config_same_redis(const struct config *a, const struct config *b);
+
+/* Returns true if the gateway serves Redis Cluster clients, in cluster_mode or on cluster ports. */
+bool config_has_redis_cluster(const struct config *c);
+bool config_is_cluster_port(const struct config *c, uint64_t port);
 
 /* config_stream_path: "<data>/stream-<i>.wal". config_runtime_path: "<runtime>/<file>". */
 void config_stream_path(const struct config *c, uint32_t stream, char out[CONFIG_PATH_BYTES + 32]);

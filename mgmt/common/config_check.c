@@ -257,8 +257,7 @@ static int check_peer(const struct config_check *k, uint32_t index)
 		return fail_peer(k, peer, "has this node's own address");
 	if (config_is_udp(c) && !config_is_node_ip(c, ip))
 		return fail_peer(k, peer, "addr cannot be reached from [net] address");
-	if ((ip & mask) != (c->net_address.ip & mask) && c->net_gateway == 0 &&
-	    !config_is_udp(c)) {
+	if ((ip & mask) != (c->net_address.ip & mask) && c->net_gateway == 0 && !config_is_udp(c)) {
 		fail_peer(k, peer, "addr is outside the subnet of [net] address");
 		return problem_cure(k->p, "set [net] gateway to the router between the subnets");
 	}
@@ -407,10 +406,10 @@ static int check_announce(const struct config_check *k, const char *name, const 
 	struct announce announce;
 
 	if (announce_parse(text, &announce)) {
-		if (!k->c->redis_cluster_mode || strlen(announce.host) < GATEWAY_HOST_BYTES)
+		if (!config_has_redis_cluster(k->c) || strlen(announce.host) < GATEWAY_HOST_BYTES)
 			return 0;
 		config_check_fail(k, name, PROBLEM_CONFIG_OUT_OF_RANGE,
-				  "\"%.120s\" is too long for cluster_mode", text);
+				  "\"%.120s\" is too long for Redis Cluster clients", text);
 		return problem_cure(k->p, "use a host name of at most %u characters",
 				    GATEWAY_HOST_BYTES - 1);
 	}
@@ -435,6 +434,49 @@ static int check_sentinel(const struct config_check *k)
 	return problem_cure(k->p, "list names separated by spaces, as in \"mymaster sessions\"");
 }
 
+static int check_cluster_range(const struct config_check *k, const char *name, uint64_t first,
+			       const char *listener, const struct config_endpoint *at)
+{
+	const struct config *c = k->c;
+	const uint16_t others[] = { c->redis_listen.port, c->redis_tls_listen.port,
+				    c->metrics_listen.port };
+	uint64_t last = first + c->redis_cluster_masters - 1;
+	bool is_free = last <= UINT16_MAX;
+
+	if (first == 0)
+		return 0;
+	if (at->port == 0) {
+		config_check_fail(k, name, PROBLEM_CONFIG_MISSING, "\"%s\" needs \"%s\"",
+				  strchr(name, '.') + 1, listener);
+		return problem_cure(k->p, "set [redis] %s, whose address these ports use",
+				    listener);
+	}
+	for (size_t i = 0; i < ARRAY_LEN(others); i++)
+		is_free &= others[i] < first || others[i] > last;
+	if (at == &c->redis_tls_listen && c->redis_cluster_port != 0)
+		is_free &= c->redis_cluster_port > last ||
+			   c->redis_cluster_port + c->redis_cluster_masters <= first;
+	if (is_free)
+		return 0;
+	config_check_fail(k, name, PROBLEM_CONFIG_CONFLICT, "\"%s\" needs the ports %u to %u, %s",
+			  strchr(name, '.') + 1, (unsigned)first, (unsigned)last,
+			  last > UINT16_MAX ? "but the highest port is 65535"
+					    : "but another listener of this node has one of them");
+	return problem_cure(k->p, "choose the first of %u free ports",
+			    (unsigned)c->redis_cluster_masters);
+}
+
+static int check_cluster_ports(const struct config_check *k)
+{
+	const struct config *c = k->c;
+	int rc = check_cluster_range(k, "redis.cluster_port", c->redis_cluster_port, "listen",
+				     &c->redis_listen);
+
+	return rc != 0 ? rc
+		       : check_cluster_range(k, "redis.cluster_tls_port", c->redis_cluster_tls_port,
+					     "tls_listen", &c->redis_tls_listen);
+}
+
 static int check_redis(const struct config_check *k)
 {
 	const struct config *c = k->c;
@@ -457,7 +499,9 @@ static int check_redis(const struct config_check *k)
 	if (strlen(c->redis_socket) > CTL_SOCKET_PATH_MAX)
 		return config_check_fail(k, "redis.socket", PROBLEM_CONFIG_OUT_OF_RANGE,
 					 "\"socket\" is longer than %u bytes", CTL_SOCKET_PATH_MAX);
-	return check_sentinel(k);
+	int rc = check_cluster_ports(k);
+
+	return rc != 0 ? rc : check_sentinel(k);
 }
 
 static int check_hosted(const struct config_check *k)

@@ -321,8 +321,24 @@ const struct config_key config_keys[] = {
 	{ "redis", "address", CONFIG_IP, AT(redis_address), .value = "\"\"",
 	  .help = "Service address: an unused IPv4 address in the machines' subnet, which the\n"
 		  "cluster keeps on a node with a working gateway. Set it on all nodes." },
+	{ "redis", "cluster_port", CONFIG_NUMBER, AT(redis_cluster_port), .max = 65535,
+	  .value = "0",
+	  .help = "First TCP port for Redis Cluster clients, on the address of listen. The\n"
+		  "gateway opens cluster_masters consecutive ports. 0 disables them." },
+	{ "redis", "cluster_tls_port", CONFIG_NUMBER, AT(redis_cluster_tls_port), .max = 65535,
+	  .value = "0",
+	  .help = "Like cluster_port, for clients that use TLS, on the address of tls_listen." },
+	{ "redis", "cluster_masters", CONFIG_NUMBER, AT(redis_cluster_masters), .min = 2,
+	  .max = NODES_MAX, .value = "3",
+	  .help = "Number of masters that clients of the cluster ports see. Set it to the number\n"
+		  "of gateways, and to the same value on all nodes." },
+	{ "redis", "cluster_database", CONFIG_NUMBER, AT(redis_cluster_database), .max = 15,
+	  .value = "15",
+	  .help = "The database that clients of the cluster ports see as their database 0. Set\n"
+		  "the same value on all nodes. Database 0 contains the native keys." },
 	{ "redis", "cluster_mode", CONFIG_FLAG, AT(redis_cluster_mode), .value = "false",
-	  .help = "If true, the gateways appear as a Redis Cluster with one shard." },
+	  .help = "If true, listen and tls_listen appear as a Redis Cluster with one master.\n"
+		  "New applications should use cluster_port instead." },
 	{ "redis", "service_names", CONFIG_TEXT, AT(redis_service_names), .value = "\"mymaster\"",
 	  .help = "Service names that SENTINEL MASTERS lists, separated by spaces. Include every\n"
 		  "name that Sentinel clients use, and set the same names on all nodes." },
@@ -356,6 +372,23 @@ bool config_has_redis(const struct config *c)
 {
 	return c->redis_listen.port != 0 || c->redis_tls_listen.port != 0 ||
 	       c->redis_socket[0] != 0;
+}
+
+bool config_has_redis_cluster(const struct config *c)
+{
+	return c->redis_cluster_mode || c->redis_cluster_port != 0 ||
+	       c->redis_cluster_tls_port != 0;
+}
+
+bool config_is_cluster_port(const struct config *c, uint64_t port)
+{
+	const uint64_t firsts[] = { c->redis_cluster_port, c->redis_cluster_tls_port };
+
+	for (size_t i = 0; i < ARRAY_LEN(firsts); i++)
+		if (firsts[i] != 0 && port >= firsts[i] &&
+		    port < firsts[i] + c->redis_cluster_masters)
+			return true;
+	return false;
 }
 
 bool config_same_redis(const struct config *a, const struct config *b)

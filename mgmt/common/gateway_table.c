@@ -29,7 +29,9 @@ bool gateway_table_read(const struct config *c, struct gateway_table *ret_table)
 
 	if (fd < 0)
 		return false;
-	bool is_complete = read(fd, ret_table, sizeof(*ret_table)) == sizeof(*ret_table);
+	*ret_table = (struct gateway_table) { 0 };
+	bool is_complete = read(fd, ret_table, sizeof(*ret_table)) >=
+			   (ssize_t)offsetof(struct gateway_table, extra);
 
 	close(fd);
 	return is_complete && ret_table->own == c->node_id;

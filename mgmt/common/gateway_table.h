@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The runtime file in which cairnd lists the cluster's gateways for [redis] cluster_mode. */
+/* The runtime file in which cairnd lists the cluster's gateways for Redis Cluster clients. */
 #ifndef CAIRN_MGMT_COMMON_GATEWAY_TABLE_H
 #define CAIRN_MGMT_COMMON_GATEWAY_TABLE_H
 
@@ -16,13 +16,24 @@
 struct gateway_entry {
 	uint16_t port, tls_port; /* 0: none */
 	uint8_t flags;
-	char host[GATEWAY_HOST_BYTES]; /* empty without cluster_mode */
+	char host[GATEWAY_HOST_BYTES]; /* empty unless config_has_redis_cluster() */
 };
 
+/* The part of an entry that 0.7.0 added. It is all zero for a node of an earlier release. */
+struct gateway_extra {
+	uint16_t cluster_port, cluster_tls_port; /* the first of each range; 0: none */
+	uint8_t masters, database;		 /* cluster_masters and cluster_database */
+	/* Bitmaps of the peers that the node hears itself, for a node whose link to them is down.
+	 */
+	uint8_t ready, primaries;
+};
+
+/* cairnd and the gateway may run different releases, so add fields only at the end. */
 struct gateway_table {
 	uint64_t written_ns; /* CLOCK_MONOTONIC */
 	uint64_t cluster, own;
 	struct gateway_entry node[NODES_MAX];
+	struct gateway_extra extra[NODES_MAX];
 };
 
 /* Replaces the file atomically. After a failure, readers find an outdated table. */

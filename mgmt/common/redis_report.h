@@ -39,6 +39,7 @@ struct redis_report {
 #undef REDIS_REPORT_FIELD
 	uint64_t routed[TXN_REASONS]; /* also summed */
 	uint64_t limits;	      /* REDIS_REPORT_AT_* */
+	uint64_t is_unverifiable;     /* 1 if the certificate does not cover the announced host */
 };
 
 _Static_assert(sizeof(struct redis_report) <= REDIS_REPORT_BYTES, "a report must fit its slot");

@@ -2,14 +2,9 @@
 #include "mgmt/hosted/hosted_catalog.h"
 
 #include <errno.h>
-#include <ifaddrs.h>
-#include <net/if.h>
-#include <netinet/in.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
-
-#include "mgmt/common/service_address.h"
 
 #define LOOPBACK       0x7f000001u
 #define KEY_COST_BYTES 128u /* a key's name and the header of its record in the write-ahead log */
@@ -124,64 +119,11 @@ struct config_endpoint hosted_listen_address(const struct config *c, uint16_t po
 	return at;
 }
 
-static bool is_remote(const struct config_endpoint *e)
-{
-	return config_endpoint_is_host(e) && !config_endpoint_is_loopback(e);
-}
-
-/* Prefers IPv4, which a listener on "::" also accepts. */
-static struct config_endpoint find_interface_address(bool allow_ipv6)
-{
-	struct config_endpoint best = { .ip = LOOPBACK };
-	struct ifaddrs *all;
-
-	if (getifaddrs(&all) < 0)
-		return best;
-	for (const struct ifaddrs *i = all; i; i = i->ifa_next) {
-		int family = i->ifa_addr && (i->ifa_flags & IFF_UP) ? i->ifa_addr->sa_family : 0;
-		struct sockaddr_storage address = { 0 };
-
-		if ((family != AF_INET && (family != AF_INET6 || !allow_ipv6)) ||
-		    strcmp(i->ifa_name, SERVICE_ADDRESS_LABEL) == 0)
-			continue;
-		memcpy(&address, i->ifa_addr,
-		       family == AF_INET ? sizeof(struct sockaddr_in)
-					 : sizeof(struct sockaddr_in6));
-		struct config_endpoint e = config_endpoint_from_socket(&address);
-		bool is_link_local = e.is_ipv6 && e.ipv6[0] == 0xfe;
-
-		if (is_remote(&e) && !is_link_local &&
-		    (!is_remote(&best) || (best.is_ipv6 && !e.is_ipv6)))
-			best = e;
-	}
-	freeifaddrs(all);
-	return best;
-}
-
 const char *hosted_announced_host(const struct config *c, bool tls, char out[ANNOUNCE_HOST_BYTES])
 {
-	return hosted_host_of_listener(c, hosted_listen_address(c, 0), tls, out);
-}
+	const struct announce chosen = announce_choose(c, hosted_listen_address(c, 0), tls);
 
-const char *hosted_host_of_listener(const struct config *c, struct config_endpoint at, bool tls,
-				    char out[ANNOUNCE_HOST_BYTES])
-{
-	const char *given[] = { tls ? c->redis_tls_announce : "", c->redis_announce };
-	const struct config_endpoint *control = &c->control_listen;
-	const struct config_endpoint data = { .ip = c->net_address.ip };
-	struct announce announce;
-
-	for (size_t i = 0; i < ARRAY_LEN(given); i++)
-		if (announce_parse(given[i], &announce) && announce.host[0])
-			return memcpy(out, announce.host, ANNOUNCE_HOST_BYTES);
-	if (config_endpoint_is_host(&at))
-		return config_endpoint_host(&at, out);
-	if (control->port != 0 && is_remote(control) && (at.is_ipv6 || !control->is_ipv6))
-		return config_endpoint_host(control, out);
-	if (config_is_udp(c) && is_remote(&data))
-		return config_endpoint_host(&data, out);
-	at = find_interface_address(at.is_ipv6);
-	return config_endpoint_host(&at, out);
+	return memcpy(out, chosen.host, ANNOUNCE_HOST_BYTES);
 }
 
 /* ---- the server program ---------------------------------------------------------------------- */

@@ -118,16 +118,8 @@ void hosted_set_memory(struct hosted_definition *d, uint64_t memory_bytes);
  */
 struct config_endpoint hosted_listen_address(const struct config *c, uint16_t port);
 
-/*
- * Returns `out`, filled with the host name or address at which clients reach this node: the host in
- * [redis] tls_announce or announce, or else the listen address. A wildcard is replaced with the
- * first non-loopback address among [control] listen, a udp: device and the interfaces that are up.
- */
+/* Returns `out`, filled with the host at which clients reach hosted databases on this node. */
 const char *hosted_announced_host(const struct config *c, bool tls, char out[ANNOUNCE_HOST_BYTES]);
-
-/* Likewise for another listen address. */
-const char *hosted_host_of_listener(const struct config *c, struct config_endpoint at, bool tls,
-				    char out[ANNOUNCE_HOST_BYTES]);
 
 /*
  * Finds [hosted] server, or else valkey-server or redis-server in PATH and the system's

@@ -49,7 +49,8 @@ struct summary_hosted {
 
 /* This structure is the wire format, little-endian. Add new fields only at the end. */
 struct summary {
-	char version[GOSSIP_VERSION_BYTES]; /* dataplane version */
+	char version[GOSSIP_VERSION_BYTES - sizeof(struct gateway_extra)]; /* dataplane version */
+	struct gateway_extra gateway_extra; /* before 0.7.0, the padding of `version` */
 	uint32_t incarnation;		    /* 0: there is no summary */
 	uint32_t acked_us[NODES_MAX];	    /* time until each peer acknowledged */
 	uint32_t rtt_us[NODES_MAX];

@@ -18,7 +18,7 @@ PASSED_MIN = 425
 # This excused test passes whenever the expiry time happens to shift by less than a millisecond.
 TIMING_DEPENDENT = {"PEXPIRETIME returns absolute expiration time in milliseconds"}
 UNITS = """type/string type/incr keyspace scan expire protocol quit multi info-command introspection
-    introspection-2 other pubsub bitops bitfield scripting""".split()
+    introspection-2 other pubsub pubsubshard bitops bitfield scripting""".split()
 TAGS = "-slow -needs:debug -needs:repl -needs:save"
 COMMANDS = """get set del exists mget mset incr decr incrby decrby append strlen setnx setex psetex
     getset getdel expire pexpire ttl pttl persist type scan ping echo hello client command info
@@ -26,7 +26,7 @@ COMMANDS = """get set del exists mget mset incr decr incrby decrby append strlen
     unlink select msetnx incrbyfloat getrange substr setrange getex expireat pexpireat expiretime
     pexpiretime touch randomkey rename renamenx object time lolwut wait memory readonly readwrite
     role subscribe unsubscribe psubscribe punsubscribe publish pubsub setbit getbit bitcount bitpos
-    bitop bitfield bitfield_ro copy move lcs""".split()
+    bitop bitfield bitfield_ro copy move lcs ssubscribe sunsubscribe spublish""".split()
 SCRIPTING_COMMANDS = "eval evalsha eval_ro evalsha_ro script acl hset hgetall".split()
 
 

@@ -67,6 +67,7 @@ bool api_redis_health(const struct api_view *view, json_t *reasons);
 
 void api_redis_warnings(const struct api_view *view, json_t *list);
 void api_redis_notices(const struct api_view *view, json_t *list);
+void api_announce_notices(const struct api_view *view, json_t *list);
 
 void api_addresses_status(const struct api_view *view, json_t *status);
 void api_addresses_warnings(const struct api_view *view, json_t *list);

@@ -7,10 +7,10 @@
 #include "mgmt/cairnd/api/api_capacity.h"
 #include "mgmt/cairnd/api/api_hosted.h"
 #include "mgmt/cairnd/api/api_ports.h"
-#include "mgmt/cairnd/node/verification.h"
+#include "mgmt/cairnd/node/config_machine.h"
 #include "mgmt/cairnd/node/driver_args.h"
 #include "mgmt/cairnd/node/followed.h"
-#include "mgmt/cairnd/node/config_machine.h"
+#include "mgmt/cairnd/node/verification.h"
 #include "mgmt/cairnd/supervision/backups.h"
 
 __attribute__((format(printf, 3, 4))) static void warn(json_t *list, enum problem_id id,
@@ -264,8 +264,9 @@ static void warn_disk(const struct stats_region *r, json_t *list)
 		problem_set(&p, PROBLEM_DISK_BACKEND,
 			    "the log's file system is mounted without lazytime, so a polling "
 			    "worker can pause for milliseconds while the journal commits");
-		problem_cure(&p, "add lazytime to its options in /etc/fstab, remount it, and run "
-				 "cairnctl node restart NODE");
+		problem_cure(&p,
+			     "add lazytime to its options in /etc/fstab, remount it, and run "
+			     "cairnctl node restart NODE");
 		add_problem(list, &p);
 	}
 	if (r->disk_note == MEDIUM_COPIES) {
@@ -417,6 +418,7 @@ json_t *api_notices(const struct api_view *view)
 
 	must(list != NULL);
 	api_redis_notices(view, list);
+	api_announce_notices(view, list);
 	if (driver_args_check(view->config, &p) == 0 && driver_args_are_ignored(view->config, &p))
 		add_problem(list, &p);
 	if (!view->region || view->foreign)

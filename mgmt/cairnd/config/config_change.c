@@ -217,7 +217,8 @@ static int check_port(const char *name, const struct config_endpoint *at, int ty
 	bool own = type == SOCK_DGRAM ? at->port == from->control_listen.port
 				      : at->port == from->metrics_listen.port ||
 						at->port == from->redis_listen.port ||
-						at->port == from->redis_tls_listen.port;
+						at->port == from->redis_tls_listen.port ||
+						config_is_cluster_port(from, at->port);
 
 	if (fd >= 0)
 		close(fd);
@@ -226,6 +227,18 @@ static int check_port(const char *name, const struct config_endpoint *at, int ty
 	problem_set(p, PROBLEM_CONFIG_CONFLICT, "%s: cannot listen on %s: %s", name,
 		    config_endpoint_text(at, where), strerror(error));
 	return problem_cure(p, "choose a free port on one of the node's own addresses");
+}
+
+static int check_cluster_ports(const char *name, struct config_endpoint at, uint64_t first,
+			       uint64_t count, const struct config *from, struct problem *p)
+{
+	for (uint64_t i = 0; first != 0 && i < count; i++) {
+		at.port = (uint16_t)(first + i);
+		if (!config_is_cluster_port(from, at.port) &&
+		    check_port(name, &at, SOCK_STREAM, from, p) < 0)
+			return -EINVAL;
+	}
+	return 0;
 }
 
 int config_change_check_listeners(const struct config *from, const struct config *to,
@@ -248,6 +261,11 @@ int config_change_check_listeners(const struct config *from, const struct config
 		if (!config_endpoint_equal(ports[i].old, ports[i].new) &&
 		    check_port(ports[i].name, ports[i].new, ports[i].type, from, p) < 0)
 			return -EINVAL;
+	if (check_cluster_ports("redis.cluster_port", to->redis_listen, to->redis_cluster_port,
+				to->redis_cluster_masters, from, p) < 0 ||
+	    check_cluster_ports("redis.cluster_tls_port", to->redis_tls_listen,
+				to->redis_cluster_tls_port, to->redis_cluster_masters, from, p) < 0)
+		return -EINVAL;
 	for (size_t i = 0; i < ARRAY_LEN(new); i++)
 		if (new[i][0] && strcmp(old[i], new[i]) != 0 && access(new[i], R_OK) < 0)
 			return problem_set(p, PROBLEM_REDIS_CERTIFICATE, "%s: cannot read %s: %s",

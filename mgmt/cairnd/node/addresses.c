@@ -174,9 +174,9 @@ static void elect(struct addresses *all, const struct api_view *view, struct mon
 	bool is_hidden = a && a->is_hidden && is_within(a->announced_ns, RECENT_NS, view->now_ns);
 
 	/* After the settings are removed, one more round withdraws this node. */
-	if (a || c->redis_cluster_mode || all->primary.own.flags != 0)
+	if (a || config_has_redis_cluster(c) || all->primary.own.flags != 0)
 		primary_poll(&all->primary, view, monitor,
-			     a ? !a->obstacle : c->redis_cluster_mode != 0,
+			     a ? !a->obstacle : config_has_redis_cluster(c),
 			     is_hidden ? (uint8_t)(1u << a->announcer) : 0);
 }
 
@@ -197,8 +197,9 @@ void addresses_poll(struct addresses *all, const struct api_view *view, struct m
 		if (a->is_held != was_held)
 			add_event(a, view, events);
 	}
-	all->due_ns = all->count > 0 || view->config->redis_cluster_mode ? view->now_ns + POLL_NS
-									 : UINT64_MAX;
+	all->due_ns = all->count > 0 || config_has_redis_cluster(view->config)
+			      ? view->now_ns + POLL_NS
+			      : UINT64_MAX;
 }
 
 int addresses_holder(const struct address *a, const struct api_view *view)

@@ -324,7 +324,7 @@ static bool is_port_taken(const struct config *c, uint16_t port)
 	if (port == 0)
 		return false;
 	if (port == c->redis_listen.port || port == c->redis_tls_listen.port ||
-	    port == c->metrics_listen.port)
+	    port == c->metrics_listen.port || config_is_cluster_port(c, port))
 		return true;
 	int fd = config_endpoint_bind(&at, SOCK_STREAM);
 

@@ -80,7 +80,7 @@ static void send_summary(struct monitor *m, uint8_t self)
 
 	if (!m->gossip)
 		return;
-	memcpy(s->version, m->gossip->version, sizeof(s->version));
+	memcpy(s->version, m->gossip->version, sizeof(s->version) - 1);
 	seqlock_write(&m->gossip->node[self].seq, m->gossip->node[self].word, s, sizeof(*s));
 }
 
@@ -95,6 +95,7 @@ static void publish_summary(struct monitor *m, const struct api_view *view)
 	sample_totals(m, view, &totals);
 	*s = (struct summary) { .incarnation = view->region->incarnation,
 				.gateway = s->gateway,
+				.gateway_extra = s->gateway_extra,
 				.log_percent = totals.log_permille / 10,
 				.memory_permille = max_u32(totals.store_permille, 1) };
 	s->suspects = view->verify ? view->verify->suspects : 0;
@@ -113,9 +114,10 @@ static void publish_summary(struct monitor *m, const struct api_view *view)
 	send_summary(m, self);
 }
 
-void monitor_publish_gateway(struct monitor *m, uint8_t self, const struct gateway_entry *entry)
+void monitor_publish_gateway(struct monitor *m, uint8_t self, const struct gateway_table *table)
 {
-	m->latest[self].last.gateway = *entry;
+	m->latest[self].last.gateway = table->node[self];
+	m->latest[self].last.gateway_extra = table->extra[self];
 	send_summary(m, self);
 }
 

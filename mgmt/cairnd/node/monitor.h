@@ -40,8 +40,8 @@ struct monitor {
 /* Call in every event loop iteration and at m->due_ns. */
 void monitor_poll(struct monitor *m, const struct api_view *view, uint64_t unix_ns);
 
-/* Puts the entry into this node's summaries, and sends the latest one again immediately. */
-void monitor_publish_gateway(struct monitor *m, uint8_t self, const struct gateway_entry *entry);
+/* Puts this node's entry into its summaries, and sends the latest one again immediately. */
+void monitor_publish_gateway(struct monitor *m, uint8_t self, const struct gateway_table *table);
 
 /* The version of the node's dataplane, or NULL if unknown. `m` may be NULL. */
 const char *monitor_version(const struct monitor *m, const struct api_view *view, uint8_t node);

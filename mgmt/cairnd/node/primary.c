@@ -3,8 +3,8 @@
 
 #include <stdio.h>
 
+#include "mgmt/common/announce.h"
 #include "mgmt/common/service_link.h"
-#include "mgmt/hosted/hosted_catalog.h"
 
 #define PUBLISH_NS    500000000ull
 #define SILENT_MIN_NS 150000000ull  /* a move breaks connections, so short pauses cause none */
@@ -46,33 +46,28 @@ static bool is_connected(const struct control_status *s, uint64_t limit_ns, uint
 	       is_majority(s, heard_within(s, limit_ns));
 }
 
-static uint16_t announced_port(const char *announce, uint16_t port)
-{
-	struct announce given;
-
-	return port != 0 && announce_parse(announce, &given) && given.port != 0 ? given.port : port;
-}
-
+/* An entry has space for one host, so a gateway with TLS gives its TLS host to all clients. */
 static void describe(struct primary *p, const struct config *c)
 {
 	uint16_t port = c->redis_listen.port, tls_port = c->redis_tls_listen.port;
-	bool shares_announce = port == 0 && !c->redis_tls_announce[0];
 	bool prefers_tls =
 		tls_port != 0 && (port == 0 || config_endpoint_is_loopback(&c->redis_listen));
-	char host[ANNOUNCE_HOST_BYTES];
 	uint32_t ip;
 
 	p->own = (struct gateway_entry) { 0 };
 	p->has_link = true;
-	if (!c->redis_cluster_mode)
+	if (!config_has_redis_cluster(c))
 		return;
-	hosted_host_of_listener(c, prefers_tls ? c->redis_tls_listen : c->redis_listen,
-				tls_port != 0, host);
-	snprintf(p->own.host, sizeof(p->own.host), "%.*s", (int)GATEWAY_HOST_BYTES - 1, host);
-	p->own.port = announced_port(c->redis_announce, port);
-	p->own.tls_port = announced_port(
-		shares_announce ? c->redis_announce : c->redis_tls_announce, tls_port);
-	if (config_ip_parse(host, &ip)) {
+	const struct announce chosen = announce_choose(
+		c, prefers_tls ? c->redis_tls_listen : c->redis_listen, tls_port != 0);
+
+	snprintf(p->own.host, sizeof(p->own.host), "%.*s", (int)GATEWAY_HOST_BYTES - 1,
+		 chosen.host);
+	if (c->redis_cluster_mode && port != 0)
+		p->own.port = announce_choose(c, c->redis_listen, false).port;
+	if (c->redis_cluster_mode && tls_port != 0)
+		p->own.tls_port = announce_choose(c, c->redis_tls_listen, true).port;
+	if (config_ip_parse(chosen.host, &ip)) {
 		struct service_link link = service_link_find(ip);
 
 		p->has_link = link.index == 0 || link.has_carrier;
@@ -89,10 +84,59 @@ static void read_peers(struct primary *p, const struct api_view *view, uint8_t h
 		    view->monitor->latest[n].last.incarnation != view->service->peer[n].incarnation)
 			continue;
 		table->node[n] = view->monitor->latest[n].last.gateway;
+		table->extra[n] = view->monitor->latest[n].last.gateway_extra;
 		p->live |= (uint8_t)(1u << n);
 		round->ready |= (uint8_t)(!!(table->node[n].flags & GATEWAY_READY) << n);
 		round->elected |= (uint8_t)(!!(table->node[n].flags & GATEWAY_PRIMARY) << n);
 	}
+}
+
+/*
+ * Adds the gateways that only other nodes hear, at their last known addresses. Two ready nodes each
+ * hear a majority, so they have a common peer. A node relays only what it hears itself, because
+ * reports would otherwise circulate after their gateway has failed.
+ */
+static void add_relayed(const struct primary *p, const struct monitor *monitor,
+			struct gateway_table *table, struct primary_round *round)
+{
+	uint8_t unheard = (uint8_t) ~(p->live | 1u << round->self), ready = 0, primaries = 0;
+
+	for (uint8_t n = 0; n < NODES_MAX; n++) {
+		ready |= table->extra[n].ready & unheard;
+		primaries |= table->extra[n].primaries & unheard;
+	}
+	round->ready |= ready;
+	round->elected |= primaries;
+	for (uint8_t n = 0; n < NODES_MAX; n++) {
+		if (!((ready | primaries) >> n & 1))
+			continue;
+		table->node[n] = monitor->latest[n].last.gateway;
+		table->node[n].flags = (ready >> n & 1 ? GATEWAY_READY : 0) |
+				       (primaries >> n & 1 ? GATEWAY_PRIMARY : 0);
+		table->extra[n] = monitor->latest[n].last.gateway_extra;
+	}
+}
+
+/* Call after read_peers() and before add_relayed(). */
+static struct gateway_extra describe_extra(const struct config *c,
+					   const struct gateway_table *table)
+{
+	struct gateway_extra extra = { .cluster_port = (uint16_t)c->redis_cluster_port,
+				       .cluster_tls_port = (uint16_t)c->redis_cluster_tls_port,
+				       .masters = (uint8_t)c->redis_cluster_masters,
+				       .database = (uint8_t)c->redis_cluster_database };
+
+	for (uint8_t n = 0; n < NODES_MAX; n++) {
+		extra.ready |= (uint8_t)(!!(table->node[n].flags & GATEWAY_READY) << n);
+		extra.primaries |= (uint8_t)(!!(table->node[n].flags & GATEWAY_PRIMARY) << n);
+	}
+	return extra;
+}
+
+static bool has_same_entries(const struct gateway_table *a, const struct gateway_table *b)
+{
+	return memcmp(a->node, b->node, sizeof(a->node)) == 0 &&
+	       memcmp(a->extra, b->extra, sizeof(a->extra)) == 0;
 }
 
 void primary_poll(struct primary *p, const struct api_view *view, struct monitor *monitor,
@@ -118,6 +162,8 @@ void primary_poll(struct primary *p, const struct api_view *view, struct monitor
 	else if (p->connected_ns == 0)
 		p->connected_ns = now_ns;
 	read_peers(p, view, heard_within(s, silent_ns), &table, &round);
+	table.extra[round.self] = describe_extra(c, &table);
+	add_relayed(p, monitor, &table, &round);
 	bool is_able = can_hold && p->has_link && p->connected_ns != 0;
 	bool is_ready = is_able && redis_is_healthy(r) && now_ns - p->connected_ns >= LISTEN_NS;
 	bool drains = r->supervisor.state == SUPERVISOR_STOPPING && r->silent_ns < REDIS_STALLED_NS;
@@ -128,10 +174,10 @@ void primary_poll(struct primary *p, const struct api_view *view, struct monitor
 	must(!p->is_elected || is_able); /* a node without a majority gives the address up */
 	p->own.flags = (is_ready ? GATEWAY_READY : 0) | (p->is_elected ? GATEWAY_PRIMARY : 0);
 	table.node[round.self] = p->own;
-	if (!is_due && memcmp(table.node, p->table.node, sizeof(table.node)) == 0)
+	if (!is_due && has_same_entries(&table, &p->table))
 		return;
 	p->table = table;
-	monitor_publish_gateway(monitor, round.self, &p->own);
-	if (c->redis_cluster_mode)
+	monitor_publish_gateway(monitor, round.self, &table);
+	if (config_has_redis_cluster(c))
 		gateway_table_write(c, &table);
 }

@@ -71,6 +71,7 @@ static void add_report(struct redis_report *total, const struct redis_report *re
 	for (uint32_t i = 0; i < TXN_REASONS; i++)
 		total->routed[i] += report->routed[i];
 	total->closed_listeners |= report->closed_listeners;
+	total->is_unverifiable |= report->is_unverifiable;
 	total->limits |= report->limits;
 	total->cut_off |= report->cut_off;
 	if (total->certificate_expires_s == 0)

@@ -19,6 +19,7 @@ struct call {
 	struct item **item; /* one per key argument; if NULL, every key refers to `only` */
 	struct item *only;
 	uint32_t key_count;
+	bool has_one_database; /* the client is on a cluster port */
 	struct reply *reply;
 	int64_t now_us; /* Unix time */
 	uint64_t random;

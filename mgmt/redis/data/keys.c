@@ -217,6 +217,10 @@ static bool are_two(struct call *c)
 
 void keys_move(struct call *c)
 {
+	if (c->has_one_database) {
+		reply_error(c->reply, "ERR MOVE is not allowed in cluster mode");
+		return;
+	}
 	if (!is_database(c, 2) || !are_two(c))
 		return;
 	bool moves = item_exists(call_item(c, 0), true) && !item_exists(call_item(c, 1), false);
@@ -235,6 +239,10 @@ static bool copy_options(struct call *c, bool *replaces)
 			return reply_error(c->reply, REPLY_SYNTAX);
 		else if (!is_database(c, ++i))
 			return false;
+		else if (c->has_one_database && !text_is(c->argv[i], "0"))
+			return reply_error(
+				c->reply,
+				"ERR Copying to another database is not allowed in cluster mode");
 	}
 	return true;
 }

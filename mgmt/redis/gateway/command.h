@@ -45,6 +45,7 @@ enum command_flag {
 	COMMAND_PUSHES = 1 << 12,     /* replies regardless of CLIENT REPLY */
 	COMMAND_CHANNELS = 1 << 13,   /* takes channel names, which the ACL checks */
 	COMMAND_MAY_WRITE = 1 << 14,  /* may write, although it is not in @write */
+	COMMAND_SHARDED = 1 << 15,    /* its channels are sharded, so they belong to slots */
 };
 
 struct request;

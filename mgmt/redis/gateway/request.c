@@ -115,7 +115,9 @@ void request_locate(struct request *r, uint8_t db)
 	r->key_count = command_key_count(c, r->argv, r->argc);
 	if (c->flags & COMMAND_TO_DB) {
 		r->key_count = 2;
-		r->target_db = keys_target(r->argv, r->argc, db);
+		r->target_db = share_is_partial(&r->connection->share)
+				       ? db
+				       : keys_target(r->argv, r->argc, db);
 	}
 	r->one_key = r->key_count > 0;
 	for (uint32_t i = 1; i < r->key_count && r->one_key; i++)
@@ -248,7 +250,9 @@ static bool is_allowed_in_state(struct request *r)
 
 bool request_is_allowed(struct request *r)
 {
-	return is_well_formed(r) && acl_allows(r) && is_allowed_in_state(r);
+	return is_well_formed(r) && acl_allows(r) &&
+	       (!share_is_partial(&r->connection->share) || share_admits(r)) &&
+	       is_allowed_in_state(r);
 }
 
 /* ---- execution ---- */
@@ -262,6 +266,7 @@ struct call request_call(struct request *r, struct item *only, struct item **ite
 		.item = items,
 		.only = only,
 		.key_count = r->key_count,
+		.has_one_database = share_is_partial(&r->connection->share),
 		.reply = &r->reply,
 		.now_us = r->gateway->alarms.unix_us,
 		.random = r->gateway->random++,

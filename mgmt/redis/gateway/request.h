@@ -72,7 +72,8 @@ const struct user *request_user(const struct request *r);
 /* Check the size of each key. Returns false with an error reply. */
 bool request_has_valid_keys(struct request *r);
 
-/* Check the syntax, the ACL and the connection's state. Returns false with an error reply. */
+/* Check the syntax, the ACL and the connection's share and state. Returns false with an error
+ * reply. */
 bool request_is_allowed(struct request *r);
 
 /* Start the request. `ended` is called when the reply is ready, possibly before this returns. */

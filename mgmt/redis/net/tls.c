@@ -2,6 +2,7 @@
 #include "mgmt/redis/net/tls.h"
 
 #include <openssl/err.h>
+#include <openssl/x509v3.h>
 #include <sys/stat.h>
 #include <time.h>
 
@@ -125,4 +126,13 @@ void tls_reload(struct tls *t)
 		SSL_CTX_free(context);
 	}
 	ERR_clear_error();
+}
+
+bool tls_covers(const SSL_CTX *context, const char *host)
+{
+	X509 *certificate = SSL_CTX_get0_certificate(context);
+	int result = X509_check_ip_asc(certificate, host, 0);
+	bool is_name = result == -2; /* OpenSSL found no address in the text */
+
+	return (is_name ? X509_check_host(certificate, host, 0, 0, NULL) : result) == 1;
 }

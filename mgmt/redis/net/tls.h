@@ -28,4 +28,7 @@ struct tls {
  */
 void tls_reload(struct tls *t);
 
+/* Return true if the context's certificate is valid for a host name or an IP address. */
+bool tls_covers(const SSL_CTX *context, const char *host);
+
 #endif

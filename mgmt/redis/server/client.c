@@ -59,11 +59,12 @@ static size_t unread_bytes(const void *owner)
 	return (size_t)bytes + (s->ssl && SSL_has_pending(s->ssl));
 }
 
-void clients_accept(struct clients *all, int fd, SSL_CTX *context, enum connection_origin origin)
+void clients_accept(struct clients *all, int fd, SSL_CTX *context, const struct listener *l)
 {
 	struct client *c = buffer_alloc(NULL, sizeof(*c));
 
-	*c = (struct client) { .connection = connection_open(all->gateway, origin, c) };
+	*c = (struct client) { .connection = connection_open(all->gateway, l->origin, c) };
+	connection_set_share(c->connection, l->share);
 	stream_accept(&c->stream, all->poll, fd, context, &all->handshakes);
 	c->stream.socket.member = &c->connection->notified;
 	c->connection->fd = fd;

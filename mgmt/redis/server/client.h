@@ -5,6 +5,7 @@
 
 #include "mgmt/redis/gateway/connection/connection.h"
 #include "mgmt/redis/net/stream.h"
+#include "mgmt/redis/server/listener.h"
 
 /* What the clients of one thread share. */
 struct clients {
@@ -17,7 +18,7 @@ struct clients {
 void clients_init(struct clients *all, struct gateway *g, int poll, uint32_t thread_count);
 
 /* Take ownership of an accepted socket. Pass its events to socket_record(). */
-void clients_accept(struct clients *all, int fd, SSL_CTX *context, enum connection_origin origin);
+void clients_accept(struct clients *all, int fd, SSL_CTX *context, const struct listener *l);
 
 /* Read once from every notified connection that is ready. */
 void clients_read(struct clients *all);

@@ -12,7 +12,7 @@
 
 #define BACKLOG 65535 /* the kernel caps this at somaxconn */
 
-void listener_init(struct listener *l, enum listener_kind kind, const struct config *c)
+static void init(struct listener *l, enum listener_kind kind, const struct config *c)
 {
 	*l = (struct listener) { .kind = kind, .fd = -1, .origin = CONNECTION_TRUSTED };
 	if (kind == LISTENER_OPERATOR) {
@@ -27,6 +27,31 @@ void listener_init(struct listener *l, enum listener_kind kind, const struct con
 			l->origin = CONNECTION_REMOTE;
 	}
 	l->is_wanted = l->where[0] != 0;
+}
+
+static void init_cluster_port(struct listener *l, enum listener_kind kind, uint32_t share,
+			      const struct config *c)
+{
+	uint64_t first = kind == LISTENER_TCP ? c->redis_cluster_port : c->redis_cluster_tls_port;
+
+	init(l, kind, c);
+	l->is_wanted = first != 0 && share < c->redis_cluster_masters;
+	if (!l->is_wanted)
+		return;
+	l->share = share_make(share, (uint32_t)c->redis_cluster_masters,
+			      (uint8_t)c->redis_cluster_database);
+	l->at.port = (uint16_t)(first + share);
+	config_endpoint_text(&l->at, l->where);
+}
+
+void listener_init_all(struct listener all[LISTENERS_MAX], const struct config *c)
+{
+	for (enum listener_kind kind = 0; kind < LISTENER_KINDS; kind++)
+		init(all++, kind, c);
+	for (uint32_t share = 0; share < SHARE_COUNT_MAX; share++) {
+		init_cluster_port(all++, LISTENER_TCP, share, c);
+		init_cluster_port(all++, LISTENER_TLS, share, c);
+	}
 }
 
 /* Return true if the path is a socket without a listener. No other file may be removed. */

@@ -8,8 +8,12 @@
 
 enum listener_kind { LISTENER_OPERATOR, LISTENER_UNIX, LISTENER_TCP, LISTENER_TLS, LISTENER_KINDS };
 
+/* One of each kind, followed by a plain and a TLS cluster port for each share. */
+#define LISTENERS_MAX (LISTENER_KINDS + 2 * SHARE_COUNT_MAX)
+
 struct listener {
 	enum listener_kind kind;
+	struct share share;
 	bool is_wanted;
 	enum connection_origin origin;
 	int fd;		/* -1 when not listening */
@@ -19,7 +23,7 @@ struct listener {
 	struct problem problem; /* why it is not listening, or PROBLEM_NONE */
 };
 
-void listener_init(struct listener *l, enum listener_kind kind, const struct config *config);
+void listener_init_all(struct listener all[LISTENERS_MAX], const struct config *config);
 
 /* Returns false and sets l->problem on failure. The caller may retry. */
 bool listener_open(struct listener *l, const struct config *config);

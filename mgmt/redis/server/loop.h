@@ -17,7 +17,7 @@
 #include "mgmt/redis/server/report.h"
 
 /* epoll tags below this belong to the caller of loop_iterate(). A stream's tag is its address. */
-#define LOOP_CALLER_TAGS 8u
+#define LOOP_CALLER_TAGS 32u
 
 struct loop {
 	_Alignas(THREAD_LINE_BYTES) struct gateway gateway;

@@ -95,6 +95,7 @@ static void publish(struct alarm *t)
 			g->split_ns != 0 && g->alarms.now_ns - g->split_ns <
 						    ALARM_MS * 60000 * REDIS_REPORT_RECENT_MINUTES,
 		.limits = limits_reached(g),
+		.is_unverifiable = r->is_unverifiable,
 		.open_users = g->acl.open_users,
 		.direct_reads = g->count.direct[BACKEND_DIRECT_OK],
 		.direct_changing = g->count.direct[BACKEND_DIRECT_CHANGING],
@@ -107,7 +108,7 @@ static void publish(struct alarm *t)
 		report.commands_failed += g->count.command[i].failed;
 		report.commands_refused += g->count.command[i].refused;
 	}
-	for (size_t i = 0; r->listeners && i < LISTENER_KINDS; i++)
+	for (size_t i = 0; r->listeners && i < LISTENERS_MAX; i++)
 		report.closed_listeners += r->listeners[i].is_wanted && r->listeners[i].fd < 0;
 	for (enum txn_reason reason = 0; reason < TXN_REASONS; reason++)
 		report.routed[reason] = cluster_routed(g->queues.backend, reason);

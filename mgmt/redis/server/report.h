@@ -12,8 +12,9 @@ struct reporter {
 	struct redis_report_slot *slot;
 	struct gateway *gateway;
 	/* These are NULL except in the first loop, which reports for the whole process. */
-	const struct listener *listeners; /* LISTENER_KINDS entries */
+	const struct listener *listeners; /* LISTENERS_MAX entries */
 	const struct tls *tls;
+	bool is_unverifiable; /* as in the report; the caller keeps it current */
 	struct alarm alarm;
 };
 

@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "mgmt/common/ctl_proto.h"
+#include "mgmt/common/gateway_table.h"
 #include "mgmt/common/lock.h"
 #include "mgmt/common/log.h"
 #include "mgmt/common/version.h"
@@ -29,8 +30,8 @@
 #define WITHDRAW_NS  (100 * ALARM_MS) /* time to delete the subscriber counts before exiting */
 #define EXIT_POLL_NS (5 * ALARM_MS)   /* interval for checking whether all threads have drained */
 
-/* The epoll tags are the kinds of listener and this one. */
-#define SIGNALS LISTENER_KINDS
+/* The epoll tags are the indexes of the listeners and this one. */
+#define SIGNALS LISTENERS_MAX
 
 _Static_assert(SIGNALS < LOOP_CALLER_TAGS, "the loop uses the other tags");
 
@@ -38,7 +39,7 @@ struct server {
 	struct loops loops;
 	const struct config *config;
 	struct gateway *gateway; /* the main thread's */
-	struct listener listener[LISTENER_KINDS];
+	struct listener listener[LISTENERS_MAX];
 	struct tls tls;
 	struct redis_report_region *reports;
 	struct alarm maintain;
@@ -83,6 +84,23 @@ static bool may_open(struct server *s, struct listener *l)
 	return l->kind != LISTENER_TLS || s->tls.context;
 }
 
+/* Without a setting, a Sentinel client receives the host that it has used, which needs no check. */
+static bool is_unverifiable(const struct server *s)
+{
+	const struct announce *chosen = &s->gateway->settings.tls_announce;
+	const struct config *c = s->config;
+	struct gateway_table table;
+
+	if (!s->tls.context)
+		return false;
+	if (!chosen->is_automatic)
+		return !tls_covers(s->tls.context, chosen->host);
+	if ((!c->redis_cluster_mode && c->redis_cluster_tls_port == 0) ||
+	    !gateway_table_read(c, &table))
+		return false;
+	return !tls_covers(s->tls.context, table.node[table.own].host);
+}
+
 static void maintain(struct alarm *t)
 {
 	struct server *s = CONTAINER(t, struct server, maintain);
@@ -90,11 +108,12 @@ static void maintain(struct alarm *t)
 	bool waits = false;
 
 	tls_reload(&s->tls);
-	for (struct listener *l = s->listener; l < s->listener + LISTENER_KINDS; l++) {
+	s->loops.loop[0].reporter.is_unverifiable = is_unverifiable(s);
+	for (struct listener *l = s->listener; l < s->listener + LISTENERS_MAX; l++) {
 		if (!l->is_wanted || l->fd >= 0)
 			continue;
 		if (may_open(s, l) && listener_open(l, s->config)) {
-			loop_watch(s->loops.loop, l->fd, EPOLLIN, l->kind);
+			loop_watch(s->loops.loop, l->fd, EPOLLIN, (uint64_t)(l - s->listener));
 			log_event(LOG_LEVEL_INFO, "listens", "at=%s", l->where);
 		}
 		waits |= l->fd < 0;
@@ -120,10 +139,10 @@ static void update_listeners(struct server *s)
 	s->was_cut_off = g->cut_off;
 	if (g->drain.stage == DRAIN_ALL) {
 		alarm_stop(&s->maintain);
-		for (enum listener_kind kind = 0; kind < LISTENER_KINDS; kind++)
-			listener_close(&s->listener[kind]);
+		for (uint32_t i = 0; i < LISTENERS_MAX; i++)
+			listener_close(&s->listener[i]);
 	}
-	for (struct listener *l = s->listener + LISTENER_TCP; l < s->listener + LISTENER_KINDS;
+	for (struct listener *l = s->listener + LISTENER_TCP; l < s->listener + LISTENERS_MAX;
 	     l++) {
 		if (l->fd < 0 || l->is_paused == pause)
 			continue;
@@ -132,7 +151,7 @@ static void update_listeners(struct server *s)
 		else if (pause)
 			epoll_ctl(s->loops.loop[0].poll, EPOLL_CTL_DEL, l->fd, NULL);
 		else
-			loop_watch(s->loops.loop, l->fd, EPOLLIN, l->kind);
+			loop_watch(s->loops.loop, l->fd, EPOLLIN, (uint64_t)(l - s->listener));
 	}
 }
 
@@ -149,7 +168,7 @@ static void accept_some(struct server *s, const struct listener *l)
 
 		if (g)
 			clients_accept(&CONTAINER(g, struct loop, gateway)->clients, fd,
-				       l->kind == LISTENER_TLS ? s->tls.context : NULL, l->origin);
+				       l->kind == LISTENER_TLS ? s->tls.context : NULL, l);
 		else
 			stream_refuse(fd);
 	}
@@ -225,9 +244,9 @@ static void serve(struct server *s)
 		uint32_t ready =
 			loop_iterate(s->loops.loop, is_stopping ? EXIT_POLL_NS : UINT64_MAX);
 
-		for (enum listener_kind kind = 0; kind < LISTENER_KINDS; kind++)
-			if (ready >> kind & 1)
-				accept_some(s, &s->listener[kind]);
+		for (uint32_t i = 0; i < LISTENERS_MAX; i++)
+			if (ready >> i & 1)
+				accept_some(s, &s->listener[i]);
 		if (ready >> SIGNALS & 1)
 			take_signal(s);
 		update_listeners(s);
@@ -236,18 +255,12 @@ static void serve(struct server *s)
 
 /* ---- startup ---- */
 
-/* config_check() has validated these settings. */
 static void set_announced(struct settings *s, const struct config *c)
 {
 	_Static_assert(sizeof(s->service_names) == sizeof(c->redis_service_names), "same limit");
 	memcpy(s->service_names, c->redis_service_names, sizeof(s->service_names));
-	(void)announce_parse(c->redis_announce, &s->announce);
-	(void)announce_parse(c->redis_tls_announce, &s->tls_announce);
-	if (s->tls_announce.host[0] != 0)
-		return;
-	s->tls_announce = s->announce;
-	if (c->redis_listen.port != 0)
-		s->tls_announce.port = 0;
+	s->announce = announce_choose(c, c->redis_listen, false);
+	s->tls_announce = announce_choose(c, c->redis_tls_listen, true);
 }
 
 static struct settings settings_of(const struct config *c, uint64_t files_max)
@@ -267,6 +280,7 @@ static struct settings settings_of(const struct config *c, uint64_t files_max)
 		.atomic = c->redis_exec == CONFIG_EXEC_ATOMIC,
 		.one_key = c->redis_exec == CONFIG_EXEC_ONE_KEY,
 		.cluster_mode = c->redis_cluster_mode,
+		.cluster_masters = (uint8_t)c->redis_cluster_masters,
 		.port = c->redis_listen.port,
 	};
 
@@ -310,11 +324,10 @@ static int start(struct server *s, struct problem *p)
 		return -EINVAL;
 	s->gateway = &first->gateway;
 	loop_watch(first, s->signals, EPOLLIN, SIGNALS);
-	for (enum listener_kind kind = 0; kind < LISTENER_KINDS; kind++)
-		listener_init(&s->listener[kind], kind, s->config);
+	listener_init_all(s->listener, s->config);
+	first->reporter = (struct reporter) { .listeners = s->listener, .tls = &s->tls };
 	alarm_init(&s->maintain, maintain);
 	maintain(&s->maintain);
-	first->reporter = (struct reporter) { .listeners = s->listener, .tls = &s->tls };
 	bool is_confined = sandbox_drop_privileges(), has_ring = batch_io_open();
 
 	if (loop_start_all(&s->loops, s->reports, p) < 0)

@@ -152,7 +152,7 @@ static void throttle(struct bus *b, size_t bytes)
 
 static void send_batch(struct bus *b)
 {
-	struct buffer *batch = &b->send.batch;
+	struct buffer *batch = &b->send.batch, sharded = { 0 };
 	struct bus_waiter *w;
 
 	while (bus_due_ns(b) <= now_ns(b) && b->send.throttle_ns > now_ns(b)) {
@@ -162,13 +162,21 @@ static void send_batch(struct bus *b)
 	if (bus_due_ns(b) > now_ns(b))
 		return;
 	while ((w = first_waiting(b))) {
-		if (batch->bytes > 0 &&
-		    batch->bytes + w->channel.bytes + w->message.bytes > BATCH_BYTES)
+		size_t bytes = batch->bytes + sharded.bytes;
+		uint8_t position[sizeof(uint32_t)];
+
+		if (bytes > 0 && bytes + w->channel.bytes + w->message.bytes > BATCH_BYTES)
 			break;
-		buffer_add_field(batch, w->channel);
-		buffer_add_field(batch, w->message);
+		store_u32(position, (uint32_t)batch->bytes);
+		if (w->is_sharded)
+			buffer_add_field(&sharded, (struct text) { position, sizeof(position) });
+		buffer_add_field(w->is_sharded ? &sharded : batch, w->channel);
+		buffer_add_field(w->is_sharded ? &sharded : batch, w->message);
 		list_add(&b->send.taken, &w->link);
 	}
+	if (sharded.bytes > 0)
+		buffer_add_field(batch, buffer_text(&sharded));
+	buffer_free(&sharded);
 	throttle(b, batch->bytes);
 	b->send.began_ns = now_ns(b);
 	allocate(b);
@@ -261,6 +269,41 @@ static void skip(struct bus *b)
 	b->receive.last = b->receive.counter;
 }
 
+/* Return the field that follows the last pair of fields, or an empty text. */
+static struct text sharded_part(struct text batch)
+{
+	struct text first, second;
+
+	while (buffer_take_field(&batch, &first))
+		if (!buffer_take_field(&batch, &second))
+			return first;
+	return text_of("");
+}
+
+/* Deliver and remove the sharded messages that precede the ordinary one at `offset`. */
+static void deliver_sharded(struct bus *b, struct text *sharded, size_t offset)
+{
+	struct text rest = *sharded, position, channel, message;
+
+	while (buffer_take_field(&rest, &position) && position.bytes == sizeof(uint32_t) &&
+	       load_u32(position.data) <= offset && buffer_take_field(&rest, &channel) &&
+	       buffer_take_field(&rest, &message)) {
+		b->deliver(b, channel, message, true);
+		*sharded = rest;
+	}
+}
+
+static void deliver_batch(struct bus *b, struct text batch)
+{
+	struct text rest = batch, sharded = sharded_part(batch), channel, message;
+
+	deliver_sharded(b, &sharded, 0);
+	while (buffer_take_field(&rest, &channel) && buffer_take_field(&rest, &message)) {
+		b->deliver(b, channel, message, false);
+		deliver_sharded(b, &sharded, batch.bytes - rest.bytes);
+	}
+}
+
 /* Deliver the fetched batches in order. Returns false at a gap that may still be filled. */
 static bool deliver(struct bus *b)
 {
@@ -269,16 +312,13 @@ static bool deliver(struct bus *b)
 
 	for (const struct bus_slot *p = b->receive.slot;
 	     p < b->receive.slot + b->receive.slot_count; p++) {
-		struct text rest = buffer_text(&p->batch), channel, message;
-
-		if (rest.bytes == 0 && is_late) {
+		if (p->batch.bytes == 0 && is_late) {
 			skip(b);
 			return true;
 		}
 		if (!p->found && !p->job.wrote)
 			return false;
-		while (buffer_take_field(&rest, &channel) && buffer_take_field(&rest, &message))
-			b->deliver(b, channel, message);
+		deliver_batch(b, buffer_text(&p->batch));
 		b->receive.delivered_ns = now_ns(b);
 		b->receive.last++;
 	}

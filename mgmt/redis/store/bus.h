@@ -12,6 +12,10 @@
  * The empty key expires too, so a free key proves that no reader has passed the number only while
  * the number is younger than that TTL. A sender whose write ends later reports UNKNOWN.
  *
+ * A batch has two fields (buffer.h) per message: the channel and the contents. The messages of
+ * sharded channels are in one further field, which releases before 0.7.0 ignore. Each has a third
+ * field there, before the other two: the u32 number of bytes of ordinary messages that precede it.
+ *
  * The watch only decides when to read. While it is refused or lags, the gateway polls the counter.
  *
  * Messages share the store with data, so each gateway throttles itself to 1/16 of the store.
@@ -29,6 +33,7 @@
 struct bus_waiter {
 	struct list link;
 	struct text channel, message; /* for bus_send() */
+	bool is_sharded;	      /* likewise */
 	uint64_t since_ns;
 	void (*done)(struct bus_waiter *w, enum outcome outcome);
 };
@@ -42,7 +47,7 @@ struct bus_slot {
 
 struct bus {
 	struct queues *queues;
-	void (*deliver)(struct bus *b, struct text channel, struct text message);
+	void (*deliver)(struct bus *b, struct text channel, struct text message, bool is_sharded);
 	void (*missed)(struct bus *b); /* called if messages expired before they were read */
 
 	/* Set by the owner. */

@@ -18,7 +18,7 @@
 #include "mgmt/redis/store/bus.h"
 
 #define CENSUS_PAGES	32u
-#define CENSUS_KINDS	2u /* channels and patterns */
+#define CENSUS_KINDS	3u /* channels, patterns and sharded channels */
 #define CENSUS_GATEWAYS (NODES_MAX * BACKEND_THREADS_MAX)
 
 /* One key, and its value as last read or written. */

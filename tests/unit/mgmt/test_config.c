@@ -263,11 +263,9 @@ static const struct {
 	{ "[net]\nwal_bytes = 1\n", PROBLEM_CONFIG_UNKNOWN_KEY,
 	  "f:2:1: unknown setting \"wal_bytes\" in [net]", "\"wal_bytes\" belongs in [storage]" },
 	{ "[net]\nxyzzy = 1\n", PROBLEM_CONFIG_UNKNOWN_KEY,
-	  "f:2:1: unknown setting \"xyzzy\" in [net]",
-	  NULL },
+	  "f:2:1: unknown setting \"xyzzy\" in [net]", NULL },
 	{ "[[peer]]\nadr = 1\n", PROBLEM_CONFIG_UNKNOWN_KEY,
-	  "f:2:1: unknown setting \"adr\" in [peer]",
-	  "did you mean \"addr\"?" },
+	  "f:2:1: unknown setting \"adr\" in [peer]", "did you mean \"addr\"?" },
 	{ "[node]\nid = \"0\"\n", PROBLEM_CONFIG_WRONG_TYPE, "f:2:6: \"id\" is a string",
 	  "use an integer, without quotes" },
 	{ "[node]\ndata = 7\n", PROBLEM_CONFIG_WRONG_TYPE, "f:2:8: \"data\" is an integer",
@@ -531,6 +529,32 @@ static void endpoints_have_one_canonical_form(void **state)
 	assert_string_equal(config_endpoint_text(&a, text), "127.0.0.1:80");
 }
 
+#define REDIS	  BASE "[redis]\nlisten = \"0.0.0.0:6379\"\n"
+#define REDIS_TLS REDIS "tls_listen = \"0.0.0.0:6380\"\ntls_cert = \"/c\"\n"
+
+static void checks_cluster_ports(void **state)
+{
+	static const char *const cases[][2] = {
+		{ BASE "[redis]\ncluster_port = 7000\n", "needs \"listen\"" },
+		{ REDIS "cluster_tls_port = 7000\n", "needs \"tls_listen\"" },
+		{ REDIS "cluster_port = 6377\n", "6377 to 6379, but another listener" },
+		{ REDIS "cluster_port = 65534\n", "the highest port is 65535" },
+		{ REDIS_TLS "cluster_port = 7000\ncluster_tls_port = 7002\n", "7002 to 7004" },
+		{ REDIS_TLS "cluster_port = 7002\ncluster_tls_port = 7000\n", "7000 to 7002" },
+	};
+	static struct config c;
+	struct problem p;
+
+	(void)state;
+	for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+		assert_int_not_equal(parse(cases[i][0], &c, &p), 0);
+		assert_non_null(strstr(p.text, cases[i][1]));
+	}
+	assert_int_equal(parse(REDIS_TLS "cluster_port = 7000\ncluster_tls_port = 7003\n", &c, &p),
+			 0);
+	assert_true(config_is_cluster_port(&c, 7005) && !config_is_cluster_port(&c, 7006));
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -541,6 +565,7 @@ int main(void)
 		cmocka_unit_test(own_peer_block_follows_the_address),
 		cmocka_unit_test(checks_bonds_and_cables),
 		cmocka_unit_test(checks_routed_and_udp_addresses),
+		cmocka_unit_test(checks_cluster_ports),
 		cmocka_unit_test(refuses_in_clear_words),
 		cmocka_unit_test(refuses_long_paths),
 		cmocka_unit_test(says_why_it_cannot_read),

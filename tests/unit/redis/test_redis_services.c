@@ -41,7 +41,6 @@ static void refusals_name_hosted_databases(void **state)
 		"client tracking on",
 		"function list",
 		"object freq a",
-		"ssubscribe c",
 		"dump a",
 		"swapdb 0 1",
 		"slowlog get",

@@ -38,14 +38,17 @@ void basics_echo(struct request *r)
 
 void basics_select(struct request *r)
 {
+	const struct share *share = &r->connection->share;
 	int64_t db;
 
 	if (!text_integer(r->argv[1], &db)) {
 		reply_error(&r->reply, REPLY_INTEGER);
+	} else if (share_is_partial(share) && db != 0) {
+		reply_error(&r->reply, "ERR SELECT is not allowed in cluster mode");
 	} else if (db < 0 || db >= CALL_DATABASES) {
 		reply_error(&r->reply, REPLY_NO_DB);
 	} else {
-		r->connection->db = (uint8_t)db;
+		r->connection->db = share_is_partial(share) ? share->db : (uint8_t)db;
 		reply_ok(&r->reply);
 	}
 }
@@ -64,7 +67,7 @@ void basics_reset(struct request *r)
 	pubsub_leave(c);
 	acl_log_out(c);
 	buffer_free(&c->label[CONNECTION_NAME]);
-	c->db = 0;
+	c->db = c->share.db;
 	c->resp3 = c->replies_off = r->silent = false;
 	reply_status(&r->reply, "RESET");
 }

@@ -125,18 +125,30 @@ static void reply_key_specs(struct reply *r, const struct command *c)
 			     (int64_t[]) { last, c->key_step, 0 });
 }
 
+/* Cluster clients route a sharded channel by the positions that they use for keys. */
+static struct command with_channels_as_keys(struct command c)
+{
+	if (c.flags & COMMAND_SHARDED) {
+		c.first_key = c.key_step = 1;
+		c.last_key = c.arity < 0 ? -1 : 1;
+	}
+	return c;
+}
+
 static void reply_command(struct reply *r, const struct command *c)
 {
+	const struct command routed = with_channels_as_keys(*c);
+
 	reply_array(r, 10);
 	reply_string(r, c->name);
 	reply_integer(r, c->arity);
 	reply_flags(r, c);
-	reply_integer(r, c->first_key);
-	reply_integer(r, c->last_key);
-	reply_integer(r, c->key_step);
+	reply_integer(r, routed.first_key);
+	reply_integer(r, routed.last_key);
+	reply_integer(r, routed.key_step);
 	reply_categories(r, c);
 	reply_set(r, 0);
-	reply_key_specs(r, c);
+	reply_key_specs(r, &routed);
 	reply_array(r, count_subcommands(c));
 	for (const struct command *s = next_command(c); s && command_is_subcommand(s, c);
 	     s = next_command(s))

@@ -7,6 +7,7 @@
 
 #include "mgmt/common/version.h"
 #include "mgmt/redis/gateway/admin/basics.h"
+#include "mgmt/redis/gateway/admin/slots.h"
 #include "mgmt/redis/gateway/gateway.h"
 #include "mgmt/redis/store/backend_sample.h"
 
@@ -55,13 +56,15 @@ static void number(struct buffer *out, const char *name, uint64_t value)
 	buffer_printf(out, "%s:%" PRIu64 "\r\n", name, value);
 }
 
-static void server(struct gateway *g, struct buffer *out)
+static void server(const struct connection *c, struct buffer *out)
 {
+	struct gateway *g = c->gateway;
+
 	buffer_printf(out,
 		      "redis_version:" BASICS_REDIS_VERSION
 		      "\r\nserver_name:cairn\r\n"
 		      "cairn_version:%s\r\nredis_mode:%s\r\narch_bits:64\r\n",
-		      version_text, g->settings.cluster_mode ? "cluster" : "standalone");
+		      version_text, slots_is_cluster(c) ? "cluster" : "standalone");
 	number(out, "process_id", (uint64_t)getpid());
 	number(out, "threads", g->group->count);
 	number(out, "tcp_port", g->settings.port);
@@ -69,8 +72,9 @@ static void server(struct gateway *g, struct buffer *out)
 	number(out, "uptime_in_days", (g->alarms.now_ns - g->started_ns) / NS_PER_S / 86400);
 }
 
-static void clients(struct gateway *g, struct buffer *out)
+static void clients(const struct connection *c, struct buffer *out)
 {
+	struct gateway *g = c->gateway;
 	uint64_t count = 0;
 
 	GROUP_FOREACH (m, g)
@@ -81,8 +85,9 @@ static void clients(struct gateway *g, struct buffer *out)
 	number(out, "blocked_clients", 0);
 }
 
-static void memory(struct gateway *g, struct buffer *out)
+static void memory(const struct connection *c, struct buffer *out)
 {
+	struct gateway *g = c->gateway;
 	struct cache_usage scripts = cache_usage(gateway_scripts(g));
 	uint64_t limit = backend_facts(g->queues.backend, 0).store_bytes_limit;
 
@@ -97,8 +102,10 @@ static void memory(struct gateway *g, struct buffer *out)
 }
 
 /* Report what a Redis server with an append-only file and no snapshots would. */
-static void persistence(struct gateway *g, struct buffer *out)
+static void persistence(const struct connection *c, struct buffer *out)
 {
+	struct gateway *g = c->gateway;
+
 	number(out, "loading", 0);
 	number(out, "rdb_changes_since_last_save", TOTAL(g, queues.count.changes));
 	number(out, "rdb_bgsave_in_progress", 0);
@@ -106,8 +113,9 @@ static void persistence(struct gateway *g, struct buffer *out)
 	number(out, "aof_rewrite_in_progress", 0);
 }
 
-static void stats(struct gateway *g, struct buffer *out)
+static void stats(const struct connection *c, struct buffer *out)
 {
+	struct gateway *g = c->gateway;
 	uint64_t commands = 0, since_ns = g->alarms.now_ns - g->group->sample.ns;
 
 	for (size_t i = 0; i < COMMANDS_MAX; i++)
@@ -132,10 +140,13 @@ static void stats(struct gateway *g, struct buffer *out)
 	number(out, "acl_access_denied_auth", TOTAL(g, count.wrong_passwords));
 	number(out, "pubsub_channels", topic_count(g, PUBSUB_CHANNEL));
 	number(out, "pubsub_patterns", topic_count(g, PUBSUB_PATTERN));
+	number(out, "pubsubshard_channels", topic_count(g, PUBSUB_SHARDED));
 }
 
-static void replication(struct gateway *g, struct buffer *out)
+static void replication(const struct connection *c, struct buffer *out)
 {
+	struct gateway *g = c->gateway;
+
 	/* Load balancers look for role:master. */
 	buffer_printf(out, "role:%s\r\n",
 		      g->cut_off ? "slave\r\nmaster_link_status:down" : "master");
@@ -147,22 +158,23 @@ static void seconds(struct buffer *out, const char *name, struct timeval t)
 	buffer_printf(out, "used_cpu_%s:%ld.%06ld\r\n", name, (long)t.tv_sec, (long)t.tv_usec);
 }
 
-static void cpu(struct gateway *g, struct buffer *out)
+static void cpu(const struct connection *c, struct buffer *out)
 {
 	struct rusage usage = { 0 };
 
-	(void)g;
+	(void)c;
 	getrusage(RUSAGE_SELF, &usage);
 	seconds(out, "sys", usage.ru_stime);
 	seconds(out, "user", usage.ru_utime);
 }
 
 /* Tools require the timing fields, but the gateway does not measure them. See cairnctl latency. */
-static void commandstats(struct gateway *g, struct buffer *out)
+static void commandstats(const struct connection *c, struct buffer *out)
 {
-	const struct command *c;
+	struct gateway *g = c->gateway;
+	const struct command *command;
 
-	for (size_t i = 0; (c = command_at(i)); i++) {
+	for (size_t i = 0; (command = command_at(i)); i++) {
 		struct gateway_calls n = { TOTAL(g, count.command[i].done),
 					   TOTAL(g, count.command[i].failed),
 					   TOTAL(g, count.command[i].refused) };
@@ -172,17 +184,18 @@ static void commandstats(struct gateway *g, struct buffer *out)
 				      "cmdstat_%s:calls=%" PRIu64
 				      ",usec=0,usec_per_call=0.00,"
 				      "rejected_calls=%" PRIu64 ",failed_calls=%" PRIu64 "\r\n",
-				      c->name, n.done, n.refused, n.failed);
+				      command->name, n.done, n.refused, n.failed);
 	}
 }
 
-static void cluster(struct gateway *g, struct buffer *out)
+static void cluster(const struct connection *c, struct buffer *out)
 {
-	number(out, "cluster_enabled", g->settings.cluster_mode);
+	number(out, "cluster_enabled", slots_is_cluster(c));
 }
 
-static void consensus(struct gateway *g, struct buffer *out)
+static void consensus(const struct connection *c, struct buffer *out)
 {
+	struct gateway *g = c->gateway;
 	struct backend_facts facts = backend_facts(g->queues.backend, 0);
 
 	buffer_printf(out, "engine:%s\r\n", facts.raft ? "raft" : "hermes");
@@ -206,9 +219,11 @@ static void consensus(struct gateway *g, struct buffer *out)
 }
 
 /* Counting by database would take a full scan. As in Redis, an avg_ttl of 0 means unknown. */
-static void keyspace(struct gateway *g, struct buffer *out)
+static void keyspace(const struct connection *c, struct buffer *out)
 {
-	uint64_t keys = backend_facts(g->queues.backend, 0).keys;
+	struct gateway *g = c->gateway;
+	uint32_t shares = share_is_partial(&c->share) ? g->settings.cluster_masters : 1;
+	uint64_t keys = (backend_facts(g->queues.backend, 0).keys + shares - 1) / shares;
 	double expires = (double)keys * backend_ttl_share(g->queues.backend);
 
 	if (keys > 0)
@@ -218,7 +233,7 @@ static void keyspace(struct gateway *g, struct buffer *out)
 
 static const struct section {
 	const char *name, *title;
-	void (*write)(struct gateway *g, struct buffer *out);
+	void (*write)(const struct connection *c, struct buffer *out);
 } sections[] = {
 	{ "server", "Server", server },
 	{ "clients", "Clients", clients },
@@ -254,7 +269,7 @@ void info_show(struct request *r)
 		if (!is_wanted(r, s))
 			continue;
 		buffer_printf(&out, "%s# %s\r\n", out.bytes > 0 ? "\r\n" : "", s->title);
-		s->write(r->gateway, &out);
+		s->write(r->connection, &out);
 	}
 	group_unlock(r->gateway);
 	reply_lines(&r->reply, buffer_text(&out));

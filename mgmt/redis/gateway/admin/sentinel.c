@@ -18,7 +18,10 @@ struct address {
 	uint8_t digits[TEXT_INTEGER_BYTES];
 };
 
-/* Find the address at which the client reaches this gateway. A UNIX socket has none. */
+/*
+ * Find the address at which the client reaches this gateway. A UNIX socket has none. The host that
+ * the client has used is better than an automatic choice.
+ */
 static bool address_of(const struct connection *c, struct address *a)
 {
 	const struct settings *s = &c->gateway->settings;
@@ -28,7 +31,7 @@ static bool address_of(const struct connection *c, struct address *a)
 
 	if (!colon || strcmp(colon, ":0") == 0)
 		return false;
-	if (given->host[0] != 0)
+	if (given->host[0] != 0 && !given->is_automatic)
 		a->host = text_of(given->host);
 	else if (c->label[CONNECTION_SERVER_NAME].bytes > 0)
 		a->host = buffer_text(&c->label[CONNECTION_SERVER_NAME]);
@@ -331,6 +334,8 @@ bool sentinel_allows(const struct request *r)
 {
 	request_function *serve = r->command->serve;
 
+	if (r->command->flags & COMMAND_SHARDED)
+		return false;
 	if (serve == basics_ping || serve == pubsub_unsubscribe)
 		return pubsub_count(r->connection) > 0;
 	for (uint32_t i = 1; i < r->argc && serve == pubsub_subscribe; i++)

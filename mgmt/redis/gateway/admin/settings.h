@@ -22,6 +22,7 @@ struct settings {
 	bool atomic;  /* exec = "atomic" */
 	bool one_key; /* exec = "one-key" */
 	bool cluster_mode;
+	uint8_t cluster_masters;
 	uint64_t port;
 	char bind[SETTINGS_TEXT_BYTES];
 	struct announce announce, tls_announce; /* for plain and for TLS connections */

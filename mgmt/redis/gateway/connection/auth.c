@@ -2,6 +2,7 @@
 #include "mgmt/redis/gateway/connection/auth.h"
 
 #include "mgmt/redis/gateway/admin/basics.h"
+#include "mgmt/redis/gateway/admin/slots.h"
 #include "mgmt/redis/gateway/connection/clients.h"
 #include "mgmt/redis/gateway/gateway.h"
 
@@ -66,7 +67,7 @@ void auth_hello(struct request *r)
 	reply_string(reply, "id");
 	reply_integer(reply, (int64_t)c->id);
 	reply_string(reply, "mode");
-	reply_string(reply, r->gateway->settings.cluster_mode ? "cluster" : "standalone");
+	reply_string(reply, slots_is_cluster(c) ? "cluster" : "standalone");
 	reply_string(reply, "role");
 	reply_string(reply, "master");
 	reply_string(reply, "modules");

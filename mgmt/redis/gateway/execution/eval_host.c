@@ -103,7 +103,7 @@ static void select_database(struct eval_host *h, struct request *r)
 static void publish(struct eval_host *h, struct request *r)
 {
 	if (pubsub_is_valid_message(r))
-		reply_integer(&r->reply, (int64_t)scope_publish(h->scope, r->argv[1], r->argv[2]));
+		reply_integer(&r->reply, (int64_t)scope_publish(h->scope, r));
 }
 
 /* Returns false if the run must end. */

@@ -133,7 +133,7 @@ static bool flush(struct scope *s, struct request *r, struct buffer *keys)
 	if (!flush_parse(r))
 		return true;
 	for (uint8_t db = 0; db < CALL_DATABASES; db++)
-		if (db == r->db || text_is(r->argv[0], "flushall"))
+		if (flush_databases(r) >> db & 1)
 			is_complete &= flush_database(s, db, keys);
 	if (is_complete && !scope_request(s)->has_flushed) {
 		scope_request(s)->has_flushed = true;

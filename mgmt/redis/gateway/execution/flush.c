@@ -49,17 +49,32 @@ static void await_quiet(struct alarm *t);
 
 /* ---- commands ---- */
 
-static uint16_t databases_of(const struct request *r)
+uint16_t flush_databases(const struct request *r)
 {
-	return text_is(r->argv[0], "flushall") ? UINT16_MAX : (uint16_t)(1u << r->db);
+	bool covers_all =
+		text_is(r->argv[0], "flushall") && !share_is_partial(&r->connection->share);
+
+	return covers_all ? UINT16_MAX : (uint16_t)(1u << r->db);
+}
+
+static bool covers_same_keys(const struct request *a, const struct request *b)
+{
+	const struct share *one = &a->connection->share, *other = &b->connection->share;
+
+	return flush_databases(a) == flush_databases(b) && request_user(a) == request_user(b) &&
+	       one->first == other->first && one->end == other->end;
 }
 
 void flush_report(const struct request *r, const struct user *user)
 {
+	const struct share *share = &r->connection->share;
 	struct deletion_event e = { 0 };
-	char command[32] = ": FLUSHALL";
+	char command[64] = ": FLUSHALL";
 
-	if (databases_of(r) != UINT16_MAX)
+	if (share_is_partial(share))
+		snprintf(command, sizeof(command), ": FLUSHDB of database %u, slots %u-%u", r->db,
+			 share->first, share->end - 1u);
+	else if (flush_databases(r) != UINT16_MAX)
 		snprintf(command, sizeof(command), ": FLUSHDB of database %u", r->db);
 	deletion_event_add(&e, "Redis user ");
 	deletion_event_add_bytes(&e, user->name, min_u64(user->entry.name.bytes, 64));
@@ -99,8 +114,7 @@ static bool take_commands(struct flush *f)
 		const struct request *r = CONTAINER(link, struct flush_command, link)->request;
 
 		next = link->next;
-		if (databases_of(r) == databases_of(f->pass.request) &&
-		    request_user(r) == request_user(f->pass.request))
+		if (covers_same_keys(r, f->pass.request))
 			list_add(&f->commands, link);
 	}
 	LIST_FOREACH (link, &f->commands) {
@@ -329,14 +343,14 @@ static void begin_next(struct gateway *g)
 	*f = (struct flush) {
 		.gateway = g,
 		.pass = { .request = r,
-			  .all_databases = databases_of(r) == UINT16_MAX,
+			  .all_databases = flush_databases(r) == UINT16_MAX,
 			  .versions.seed = g->queues.by_name.seed,
 			  .writers = f->probe.writers },
 		.lease = { .queues = &g->queues, .marker.owner = owner },
 		.probe = { .queues = &g->queues, .owner = owner },
 	};
 	list_init(&f->commands);
-	set_rules(&f->lease.marker, request_user(r), databases_of(r));
+	set_rules(&f->lease.marker, request_user(r), flush_databases(r));
 	alarm_init(&f->pause, NULL);
 	/* The pause gives a turn to edits, and to the flushes of other gateways. */
 	if (CONTAINER(g->flushes.next, struct flush_command, link)->has_waited)

@@ -14,6 +14,9 @@
 
 request_function flush_serve;
 
+/* Returns the bitmap of the databases that the command covers. */
+uint16_t flush_databases(const struct request *r);
+
 /* Reports an event. Call it before the first key is deleted. */
 void flush_report(const struct request *r, const struct user *user);
 

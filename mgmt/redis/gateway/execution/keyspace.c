@@ -2,6 +2,7 @@
 #include "mgmt/redis/gateway/execution/keyspace.h"
 
 #include "mgmt/redis/data/keys.h"
+#include "mgmt/redis/gateway/admin/slots.h"
 #include "mgmt/redis/gateway/gateway.h"
 #include "mgmt/redis/store/walk.h"
 #include "replication/core/database.h"
@@ -32,6 +33,7 @@ struct search {
 	struct request *request;
 	enum purpose purpose;
 	bool all_databases;
+	struct share slots;	   /* the search skips the keys of other slots */
 	bool lacks_except;	   /* a walk with WIRE_EXCEPT has failed */
 	struct text pattern, type; /* type.data is NULL if any type matches */
 	int64_t wanted, pages;
@@ -100,6 +102,12 @@ static void next_page(struct search *s)
 	walk_next(&s->walk);
 }
 
+/* The nodes count the keys of each database, but not those of each slot. */
+static bool is_counted_by_nodes(const struct search *s)
+{
+	return s->purpose == FOR_SIZE && !share_is_partial(&s->slots);
+}
+
 static void begin_matching(struct search *s, uint64_t cursor)
 {
 	uint8_t buf[LAYOUT_NAME_BYTES];
@@ -112,7 +120,7 @@ static void begin_matching(struct search *s, uint64_t cursor)
 		begin_walk(s, text_of(LAYOUT_OWN), 0, WIRE_EXCEPT);
 	else
 		begin_walk(s, prefix, cursor,
-			   s->purpose == FOR_SIZE && beginning.db != 0 ? WIRE_COUNT : 0);
+			   is_counted_by_nodes(s) && beginning.db != 0 ? WIRE_COUNT : 0);
 }
 
 static void wrap(struct search *s)
@@ -202,6 +210,8 @@ static void advance(struct search *s)
 
 static void take(struct search *s, struct key key)
 {
+	if (s->purpose == FOR_KEYS && (int64_t)s->count >= s->wanted)
+		return;
 	s->count++;
 	if (s->purpose == FOR_SIZE)
 		return;
@@ -216,6 +226,10 @@ static bool is_wanted(const struct search *s, struct text key)
 {
 	const struct user *user = request_user(s->request);
 
+	if (!share_has_key(&s->slots, key))
+		return false;
+	if (s->purpose == FOR_SIZE)
+		return true;
 	return text_matches(s->pattern, key) && user && user_may_use(user, key, s->pass != NULL);
 }
 
@@ -225,7 +239,7 @@ static size_t candidate_run(struct job *j, struct item *item)
 	const struct search *s = m->search;
 	struct key key = { m->name, 0 };
 
-	if (s->purpose == FOR_SIZE) {
+	if (is_counted_by_nodes(s)) {
 		m->is_wanted = item_exists(item, true);
 		return 0;
 	}
@@ -274,7 +288,7 @@ static void visit(struct search *s, const struct scan_item *item)
 					 writer_incarnation(item->ts.writer) };
 
 	if (!layout_key(name, &key) || (key.db != s->request->db && !s->all_databases) ||
-	    (!is_long && s->purpose != FOR_SIZE && !is_wanted(s, key.text)))
+	    (!is_long && !is_wanted(s, key.text)))
 		return;
 	if (s->purpose == FOR_VERSIONS && item->crc == SCAN_LOCKED && !s->pass->ignores_locks)
 		s->outcome = OUTCOME_BUSY;
@@ -282,7 +296,7 @@ static void visit(struct search *s, const struct scan_item *item)
 		record_version(s, name, version);
 		return;
 	}
-	if (!item->unsure && (!is_long || s->purpose == FOR_SIZE) && !s->type.data &&
+	if (!item->unsure && (!is_long || is_counted_by_nodes(s)) && !s->type.data &&
 	    s->purpose != FOR_FLUSH) {
 		take(s, key);
 		return;
@@ -363,6 +377,7 @@ static struct search *search_new(struct request *r, enum purpose purpose)
 	*s = (struct search) {
 		.request = r,
 		.purpose = purpose,
+		.slots = r->connection->share,
 		.pattern = text_of("*"),
 		.wanted = INT64_MAX,
 		.found = reply_temporary(&r->reply),
@@ -437,10 +452,35 @@ void keyspace_size(struct request *r)
 {
 	struct search *s = search_new(r, FOR_SIZE);
 
-	if (r->db == 0)
+	if (r->db == 0 && is_counted_by_nodes(s))
 		begin_walk(s, text_of(LAYOUT_OWN), 0, WIRE_COUNT | WIRE_EXCEPT);
 	else
 		begin_matching(s, 0);
+}
+
+static bool parse_slot(struct request *r, int64_t *ret_slot, int64_t *ret_limit)
+{
+	bool lists = r->argc == 4;
+
+	if (!text_integer(r->argv[2], ret_slot) || (lists && !text_integer(r->argv[3], ret_limit)))
+		return reply_error(&r->reply, REPLY_INTEGER);
+	return (*ret_slot >= 0 && *ret_slot < SLOT_COUNT && *ret_limit >= 0) ||
+	       reply_error(&r->reply, "ERR Invalid slot%s", lists ? " or number of keys" : "");
+}
+
+void keyspace_slot(struct request *r)
+{
+	struct search *s = search_new(r, r->argc == 4 ? FOR_KEYS : FOR_SIZE);
+	int64_t slot = 0;
+
+	if (!slots_require_cluster(r) || !parse_slot(r, &slot, &s->wanted)) {
+		finish(s, OUTCOME_OK);
+	} else if (share_is_partial(&s->slots) && !share_has_slot(&s->slots, (uint16_t)slot)) {
+		reply_found(s);
+	} else {
+		s->slots = (struct share) { .first = (uint16_t)slot, .end = (uint16_t)(slot + 1) };
+		begin_matching(s, 0);
+	}
 }
 
 static void begin_pass(struct keyspace_pass *p, enum purpose purpose)

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * keyspace.h: scans a database for SCAN, KEYS, RANDOMKEY and DBSIZE, and for flush.h. A scan does
- * not block other clients, and lists or deletes only keys that the user may access.
+ * not block other clients, and lists or deletes only keys that the user may access and that are
+ * in the connection's share.
  */
 #ifndef CAIRN_MGMT_REDIS_GATEWAY_KEYSPACE_H
 #define CAIRN_MGMT_REDIS_GATEWAY_KEYSPACE_H
@@ -10,6 +11,9 @@
 #include "mgmt/redis/gateway/request.h"
 
 request_function keyspace_scan, keyspace_keys, keyspace_random, keyspace_size;
+
+/* CLUSTER COUNTKEYSINSLOT and CLUSTER GETKEYSINSLOT. */
+request_function keyspace_slot;
 
 struct keyspace_scan {
 	int64_t cursor, count;

@@ -218,7 +218,7 @@ void scope_discard(struct scope *s)
 	s->messages.bytes = s->messages_at;
 }
 
-size_t scope_publish(struct scope *s, struct text channel, struct text message)
+size_t scope_publish(struct scope *s, const struct request *publish)
 {
 	if (s->messages.bytes > REPLY_BYTES_MAX) {
 		s->is_overfull = true;
@@ -226,9 +226,9 @@ size_t scope_publish(struct scope *s, struct text channel, struct text message)
 	}
 	s->needs_census = true;
 	s->is_incomplete |= !s->has_census;
-	buffer_add_field(&s->messages, channel);
-	buffer_add_field(&s->messages, message);
-	return pubsub_receivers(&s->request->gateway->pubsub, channel);
+	for (uint32_t i = 0; i < publish->argc; i++)
+		buffer_add_field(&s->messages, publish->argv[i]);
+	return pubsub_receivers(publish);
 }
 
 int64_t scope_time_us(struct scope *s)
@@ -325,6 +325,7 @@ bool scope_keys(struct scope *s, uint8_t db, struct text pattern, struct buffer 
 		struct scope_key *own = k->context;
 
 		if (!own->is_listed && k->key.db == db && text_matches(pattern, k->key.text) &&
+		    share_has_key(&s->request->connection->share, k->key.text) &&
 		    user_may_use(s->user, k->key.text, false) && item_exists(k->item, true)) {
 			own->used_start = s->starts;
 			buffer_add_field(out, k->key.text);

@@ -34,7 +34,7 @@ struct scope {
 	bool is_incomplete;
 	bool is_overfull; /* scope_item() has returned NULL */
 	size_t work;
-	struct buffer messages; /* for each script: pairs of fields, preceded by their total size */
+	struct buffer messages; /* for each script: a size, then 3 fields per command */
 	size_t messages_at;	/* where those of the current script start */
 	struct scope_key *used; /* by the current script */
 };
@@ -68,7 +68,7 @@ bool scope_keys(struct scope *s, uint8_t db, struct text pattern, struct buffer 
  * Publish a copy of the message after the commit, and return the number of subscribers. The caller
  * has checked the ACL and the sizes.
  */
-size_t scope_publish(struct scope *s, struct text channel, struct text message);
+size_t scope_publish(struct scope *s, const struct request *publish);
 
 /* Return the Unix time of this run. It stops advancing if key names seem to depend on it. */
 int64_t scope_time_us(struct scope *s);

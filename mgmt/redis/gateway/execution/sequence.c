@@ -91,10 +91,11 @@ static void published(struct request *r)
 /* Publish the script's next messages, or finish the script. */
 static void publish(struct sequence *s)
 {
-	struct text argv[3] = { text_of("publish") };
+	struct text argv[3];
 	struct request *script = s->script;
 
 	while (s->pending < PUBLISH_WINDOW && script->outcome == OUTCOME_OK &&
+	       buffer_take_field(&s->messages, &argv[0]) &&
 	       buffer_take_field(&s->messages, &argv[1]) &&
 	       buffer_take_field(&s->messages, &argv[2])) {
 		struct request *r = request_from_argv(script->connection, script->db, argv, 3);

@@ -67,7 +67,7 @@ bool transaction_add(struct request *r)
 				   "raise [redis] query_bytes",
 				   bytes_max);
 	if (r->command->serve == basics_select && text_integer(r->argv[1], &db) && db >= 0 &&
-	    db < CALL_DATABASES)
+	    db < CALL_DATABASES && !share_is_partial(&r->connection->share))
 		t->db = (uint8_t)db;
 	request_pack(r, &t->queued);
 	t->count++;
@@ -216,6 +216,16 @@ static bool uses_only(const struct request *r, struct key *only)
 	return layout_same_key(*only, request_key(r, 0));
 }
 
+/* Return true if the command uses no slot but *only, which it sets if that is negative. */
+static bool uses_only_slot(const struct request *r, int32_t *only)
+{
+	int32_t slot = share_is_partial(&r->connection->share) ? share_request_slot(r) : -1;
+
+	if (*only < 0)
+		*only = slot;
+	return slot < 0 || slot == *only;
+}
+
 /* Check the queued commands again, because the ACL may have changed since they were queued. */
 static bool may_run(struct request *exec)
 {
@@ -223,6 +233,7 @@ static bool may_run(struct request *exec)
 	struct key only = t->watched ? t->watched->key : (struct key) { { NULL, 0 }, 0 };
 	struct reply *reply = &exec->reply;
 	bool one_key = t->watched_count <= 1;
+	int32_t slot = -1;
 
 	if (t->is_refused)
 		return reply_error(reply, DISCARDED " previous errors.");
@@ -232,6 +243,8 @@ static bool may_run(struct request *exec)
 		if (!request_is_allowed(r))
 			reply_error(reply, DISCARDED ": %.*s", (int)r->reply.out.bytes - 3,
 				    (const char *)r->reply.out.data + 1);
+		else if (!uses_only_slot(r, &slot))
+			reply_error(reply, SHARE_CROSS_SLOT);
 		one_key = one_key && uses_only(r, &only);
 		request_free(r);
 		if (reply_is_error(reply))

@@ -14,6 +14,7 @@ struct topic {
 	enum pubsub_kind kind;
 	bool is_guest;
 	size_t count;
+	uint32_t count_at[SHARE_COUNT_MAX]; /* the part of `count` on each cluster port */
 	uint8_t name[];
 };
 
@@ -48,7 +49,23 @@ static struct topic *find(const struct pubsub *p, enum pubsub_kind kind, struct 
 
 size_t pubsub_count(const struct connection *c)
 {
-	return c->subscribed[PUBSUB_CHANNEL].count + c->subscribed[PUBSUB_PATTERN].count;
+	return c->subscribed[PUBSUB_CHANNEL].count + c->subscribed[PUBSUB_PATTERN].count +
+	       c->subscribed[PUBSUB_SHARDED].count;
+}
+
+static enum pubsub_kind kind_of(const struct request *r)
+{
+	if (r->command->flags & COMMAND_SHARDED)
+		return PUBSUB_SHARDED;
+	return r->command->name[0] == 'p' ? PUBSUB_PATTERN : PUBSUB_CHANNEL;
+}
+
+/* As in Redis, confirmations count the sharded channels separately. */
+static size_t confirmed_count(const struct request *r)
+{
+	size_t sharded = r->connection->subscribed[PUBSUB_SHARDED].count;
+
+	return kind_of(r) == PUBSUB_SHARDED ? sharded : pubsub_count(r->connection) - sharded;
 }
 
 /* Every subscriber is charged for the topic, because any of them may be the last. */
@@ -104,6 +121,7 @@ static void subscribe(struct connection *c, enum pubsub_kind kind, struct text n
 	list_add(&t->subscriptions, &s->link);
 	table_add(&c->subscribed[kind], &s->entry);
 	t->count++;
+	t->count_at[c->share.index] += share_is_partial(&c->share);
 	if (as_guest)
 		return;
 	list_add(&p->pages[hash % CENSUS_PAGES], &t->page);
@@ -124,12 +142,15 @@ static void unsubscribe(struct connection *c, enum pubsub_kind kind, struct tabl
 	buffer_release(&c->account, s, cost(t->entry.name));
 	if (!t->is_guest)
 		census_touch(&p->census, t->entry.hash % CENSUS_PAGES);
+	t->count_at[c->share.index] -= share_is_partial(&c->share);
 	if (--t->count > 0)
 		return;
 	list_remove(&t->page);
 	table_remove(t->is_guest ? &p->guest_topics[kind] : &p->topics[kind], &t->entry);
 	buffer_release(NULL, t, 0);
-	p->bus.listens = p->topics[PUBSUB_CHANNEL].count + p->topics[PUBSUB_PATTERN].count > 0;
+	p->bus.listens = p->topics[PUBSUB_CHANNEL].count + p->topics[PUBSUB_PATTERN].count +
+				 p->topics[PUBSUB_SHARDED].count >
+			 0;
 }
 
 /* Confirm a subscription change. name.data is NULL if there was nothing to unsubscribe from. */
@@ -150,7 +171,7 @@ static void leave_all(struct connection *c, enum pubsub_kind kind, struct reques
 	for (struct table_entry *e = table_next(&c->subscribed[kind], NULL), *next; e; e = next) {
 		next = table_next(&c->subscribed[kind], e);
 		if (r)
-			confirm(r, e->name, pubsub_count(c) - 1);
+			confirm(r, e->name, confirmed_count(r) - 1);
 		unsubscribe(c, kind, e);
 	}
 	table_free(&c->subscribed[kind]);
@@ -158,8 +179,8 @@ static void leave_all(struct connection *c, enum pubsub_kind kind, struct reques
 
 void pubsub_leave(struct connection *c)
 {
-	leave_all(c, PUBSUB_CHANNEL, NULL);
-	leave_all(c, PUBSUB_PATTERN, NULL);
+	for (enum pubsub_kind kind = 0; kind < PUBSUB_KINDS; kind++)
+		leave_all(c, kind, NULL);
 }
 
 static bool may_subscribe(const struct connection *c, enum pubsub_kind kind, struct text name)
@@ -183,11 +204,12 @@ bool pubsub_is_allowed(const struct connection *c)
 static struct outbox_message *encode(struct gateway *g, const struct topic *t, struct text channel,
 				     struct text message)
 {
+	static const char *const types[PUBSUB_KINDS] = { "message", "pmessage", "smessage" };
 	bool pattern = t->kind == PUBSUB_PATTERN;
 	struct reply m = { 0 };
 
 	reply_push(&m, pattern ? 4 : 3);
-	reply_string(&m, pattern ? "pmessage" : "message");
+	reply_string(&m, types[t->kind]);
 	if (pattern)
 		reply_bulk(&m, t->entry.name);
 	reply_bulk(&m, channel);
@@ -227,29 +249,37 @@ static void push(struct gateway *g, const struct topic *t, struct text channel, 
 		gateway_evict(g);
 }
 
-static void deliver(struct bus *b, struct text channel, struct text message)
+static void deliver(struct bus *b, struct text channel, struct text message, bool is_sharded)
 {
 	struct gateway *g = CONTAINER(b, struct gateway, pubsub.bus);
-	const struct topic *t = find(&g->pubsub, PUBSUB_CHANNEL, channel);
+	const struct topic *t =
+		find(&g->pubsub, is_sharded ? PUBSUB_SHARDED : PUBSUB_CHANNEL, channel);
 
 	if (t)
 		push(g, t, channel, message);
+	if (is_sharded)
+		return;
 	ENTRY_FOREACH (e, &g->pubsub.topics[PUBSUB_PATTERN])
 		if (text_matches(e->name, channel))
 			push(g, topic_of(e), channel, message);
 }
 
 /* Count the channel's subscribers at all gateways. receivers() includes matching patterns. */
-static size_t subscribers(const struct pubsub *p, struct text channel)
+static size_t subscribers(const struct pubsub *p, enum pubsub_kind kind, struct text channel)
 {
-	const struct topic *t = find(p, PUBSUB_CHANNEL, channel);
+	const struct topic *t = find(p, kind, channel);
 
-	return (t ? t->count : 0) + census_count(&p->census, PUBSUB_CHANNEL, channel);
+	return (t ? t->count : 0) + census_count(&p->census, (uint8_t)kind, channel);
 }
 
-size_t pubsub_receivers(const struct pubsub *p, struct text channel)
+size_t pubsub_receivers(const struct request *publish)
 {
-	size_t count = subscribers(p, channel);
+	const struct pubsub *p = &publish->gateway->pubsub;
+	struct text channel = publish->argv[1];
+
+	if (publish->command->flags & COMMAND_SHARDED)
+		return subscribers(p, PUBSUB_SHARDED, channel);
+	size_t count = subscribers(p, PUBSUB_CHANNEL, channel);
 
 	ENTRY_FOREACH (e, &p->topics[PUBSUB_PATTERN])
 		if (text_matches(e->name, channel))
@@ -288,9 +318,9 @@ static void list_page(struct census *c, uint32_t page, struct buffer *out)
 void pubsub_init(struct pubsub *p, struct queues *queues, uint64_t seed)
 {
 	*p = (struct pubsub) { .bus = { .queues = queues, .deliver = deliver, .missed = missed },
-			       .census = { .queues = queues, .list = list_page },
-			       .topics = { { .seed = seed }, { .seed = seed } },
-			       .guest_topics = { { .seed = seed }, { .seed = seed } } };
+			       .census = { .queues = queues, .list = list_page } };
+	for (enum pubsub_kind kind = 0; kind < PUBSUB_KINDS; kind++)
+		p->topics[kind].seed = p->guest_topics[kind].seed = seed;
 	bus_init(&p->bus);
 	census_init(&p->census, seed);
 	for (uint32_t page = 0; page < CENSUS_PAGES; page++)
@@ -362,7 +392,7 @@ static void count_and_send(struct bus_waiter *waiter, enum outcome outcome)
 		request_finish(waiting_end(waiter), outcome);
 		return;
 	}
-	w->receivers = pubsub_receivers(p, waiter->channel);
+	w->receivers = pubsub_receivers(w->request);
 	waiter->done = sent;
 	bus_send(&p->bus, waiter);
 }
@@ -388,12 +418,8 @@ void pubsub_publish(struct request *r)
 
 	w->channel = r->argv[1];
 	w->message = r->argv[2];
+	w->is_sharded = r->command->flags & COMMAND_SHARDED;
 	census_refresh(&r->gateway->pubsub.census, w);
-}
-
-static enum pubsub_kind kind_of(const struct request *r)
-{
-	return r->command->name[0] == 'p' ? PUBSUB_PATTERN : PUBSUB_CHANNEL;
 }
 
 /* The subscription works even if it could not be added to the census. */
@@ -429,7 +455,7 @@ static void caught_up(struct bus_waiter *w, enum outcome outcome)
 			subscribe(r->connection, kind_of(r), r->argv[i], false);
 		else
 			connection_kill(r->connection);
-		confirm(r, r->argv[i], pubsub_count(r->connection));
+		confirm(r, r->argv[i], confirmed_count(r));
 	}
 	sentinel_subscribed(r->connection);
 	/* Consecutive SUBSCRIBE commands share one write of the census. */
@@ -455,7 +481,7 @@ void pubsub_subscribe(struct request *r)
 	}
 	for (uint32_t i = 1; i < r->argc; i++) {
 		subscribe(r->connection, kind_of(r), r->argv[i], true);
-		confirm(r, r->argv[i], pubsub_count(r->connection));
+		confirm(r, r->argv[i], confirmed_count(r));
 	}
 	sentinel_subscribed(r->connection);
 	request_finish(r, OUTCOME_OK);
@@ -468,7 +494,7 @@ static void leave(struct request *r)
 	uint64_t hash;
 
 	if (r->argc == 1 && c->subscribed[kind].count == 0)
-		confirm(r, (struct text) { NULL, 0 }, pubsub_count(c));
+		confirm(r, (struct text) { NULL, 0 }, confirmed_count(r));
 	else if (r->argc == 1)
 		leave_all(c, kind, r);
 	for (uint32_t i = 1; i < r->argc; i++) {
@@ -476,7 +502,7 @@ static void leave(struct request *r)
 
 		if (e)
 			unsubscribe(c, kind, e);
-		confirm(r, r->argv[i], pubsub_count(c));
+		confirm(r, r->argv[i], confirmed_count(r));
 	}
 	request_finish(r, OUTCOME_OK);
 }
@@ -512,17 +538,48 @@ static void refreshed(struct bus_waiter *w, enum outcome outcome)
 	request_finish(r, outcome);
 }
 
-static void reply_after_refresh(struct request *r, request_function *reply)
+static void report(struct request *r, request_function *reply)
 {
+	if (share_is_partial(&r->connection->share)) {
+		group_lock(r->gateway);
+		reply(r);
+		group_unlock(r->gateway);
+		request_finish(r, OUTCOME_OK);
+		return;
+	}
 	struct bus_waiter *w = waiting_new(r, refreshed);
 
 	CONTAINER(w, struct waiting, waiter)->reply = reply;
 	census_refresh(&r->gateway->pubsub.census, w);
 }
 
-/* Add the channel to `names` and return true, if it matches and the user may see it. */
-static bool list_channel(const struct request *r, struct text name, struct reply *names)
+static enum pubsub_kind reported_kind(const struct request *r)
 {
+	if (text_is(r->argv[1], "numpat"))
+		return PUBSUB_PATTERN;
+	return strstr(r->command->name, "|shard") ? PUBSUB_SHARDED : PUBSUB_CHANNEL;
+}
+
+/* Count the subscribers on the request's cluster port, in the threads before `end`, or in all. */
+static size_t port_subscribers(const struct request *r, struct text name, const struct gateway *end)
+{
+	size_t count = 0;
+
+	GROUP_FOREACH (m, r->gateway) {
+		if (m == end)
+			break;
+		const struct topic *t = find(&m->pubsub, reported_kind(r), name);
+
+		count += t ? t->count_at[r->connection->share.index] : 0;
+	}
+	return count;
+}
+
+/* Add a channel to `names` if it matches and the user may see it. Patterns are only counted. */
+static bool list_topic(const struct request *r, struct text name, struct reply *names)
+{
+	if (!names)
+		return true;
 	if ((r->argc > 2 && !text_matches(r->argv[2], name)) || !r->connection->user ||
 	    !user_may_use_channel(r->connection->user, name, false))
 		return false;
@@ -530,17 +587,40 @@ static bool list_channel(const struct request *r, struct text name, struct reply
 	return true;
 }
 
-static void reply_channels(struct request *r)
+static size_t list_port_topics(const struct request *r, struct reply *names)
 {
-	const struct pubsub *p = &r->gateway->pubsub;
-	struct reply names = reply_temporary(&r->reply);
+	enum pubsub_kind kind = reported_kind(r);
 	size_t count = 0;
 
-	ENTRY_FOREACH (e, &p->topics[PUBSUB_CHANNEL])
-		count += list_channel(r, e->name, &names);
-	ENTRY_FOREACH (e, &p->census.remote[PUBSUB_CHANNEL])
-		count += !find(p, PUBSUB_CHANNEL, e->name) && list_channel(r, e->name, &names);
-	reply_array(&r->reply, count);
+	GROUP_FOREACH (m, r->gateway)
+		ENTRY_FOREACH (e, &m->pubsub.topics[kind])
+			count += topic_of(e)->count_at[r->connection->share.index] > 0 &&
+				 port_subscribers(r, e->name, m) == 0 &&
+				 list_topic(r, e->name, names);
+	return count;
+}
+
+/* Call list_topic() once for each topic. Returns the number that it accepted. */
+static size_t list_topics(const struct request *r, struct reply *names)
+{
+	const struct pubsub *p = &r->gateway->pubsub;
+	enum pubsub_kind kind = reported_kind(r);
+	size_t count = 0;
+
+	if (share_is_partial(&r->connection->share))
+		return list_port_topics(r, names);
+	ENTRY_FOREACH (e, &p->topics[kind])
+		count += list_topic(r, e->name, names);
+	ENTRY_FOREACH (e, &p->census.remote[kind])
+		count += !find(p, kind, e->name) && list_topic(r, e->name, names);
+	return count;
+}
+
+static void reply_channels(struct request *r)
+{
+	struct reply names = reply_temporary(&r->reply);
+
+	reply_array(&r->reply, list_topics(r, &names));
 	reply_take(&r->reply, &names);
 }
 
@@ -548,32 +628,32 @@ static void reply_numsub(struct request *r)
 {
 	reply_array(&r->reply, 2 * (r->argc - 2));
 	for (uint32_t i = 2; i < r->argc; i++) {
+		size_t count =
+			share_is_partial(&r->connection->share)
+				? port_subscribers(r, r->argv[i], NULL)
+				: subscribers(&r->gateway->pubsub, reported_kind(r), r->argv[i]);
+
 		reply_bulk(&r->reply, r->argv[i]);
-		reply_integer(&r->reply, (int64_t)subscribers(&r->gateway->pubsub, r->argv[i]));
+		reply_integer(&r->reply, (int64_t)count);
 	}
 }
 
 static void reply_numpat(struct request *r)
 {
-	const struct pubsub *p = &r->gateway->pubsub;
-	size_t count = p->topics[PUBSUB_PATTERN].count;
-
-	ENTRY_FOREACH (e, &p->census.remote[PUBSUB_PATTERN])
-		count += !find(p, PUBSUB_PATTERN, e->name);
-	reply_integer(&r->reply, (int64_t)count);
+	reply_integer(&r->reply, (int64_t)list_topics(r, NULL));
 }
 
 void pubsub_channels(struct request *r)
 {
-	reply_after_refresh(r, reply_channels);
+	report(r, reply_channels);
 }
 
 void pubsub_numsub(struct request *r)
 {
-	reply_after_refresh(r, reply_numsub);
+	report(r, reply_numsub);
 }
 
 void pubsub_numpat(struct request *r)
 {
-	reply_after_refresh(r, reply_numpat);
+	report(r, reply_numpat);
 }

@@ -6,7 +6,7 @@
 #include "mgmt/redis/gateway/request.h"
 #include "mgmt/redis/store/census.h"
 
-enum pubsub_kind { PUBSUB_CHANNEL, PUBSUB_PATTERN, PUBSUB_KINDS };
+enum pubsub_kind { PUBSUB_CHANNEL, PUBSUB_PATTERN, PUBSUB_SHARDED, PUBSUB_KINDS };
 
 struct pubsub {
 	struct bus bus;
@@ -34,9 +34,13 @@ void pubsub_send(struct connection *c, enum pubsub_kind kind, struct text name, 
 /* Check the arguments of PUBLISH. Returns false with an error reply. */
 bool pubsub_is_valid_message(struct request *r);
 
-/* Count the subscriptions that match a channel, as of the last census_refresh(). */
-size_t pubsub_receivers(const struct pubsub *p, struct text channel);
+/* Count the subscriptions that PUBLISH or SPUBLISH reaches, as of the last census_refresh(). */
+size_t pubsub_receivers(const struct request *publish);
 
+/*
+ * On a cluster port, PUBSUB describes only the clients of that port on this node, because cluster
+ * clients add up the replies of all nodes. Elsewhere, it describes the clients of all gateways.
+ */
 request_function pubsub_publish, pubsub_subscribe, pubsub_unsubscribe, pubsub_channels,
 	pubsub_numsub, pubsub_numpat;
 
