@@ -44,11 +44,12 @@ static void judge(struct stream_report *r, const char *state, const char *what, 
 }
 
 /* look_at: counts it; what it tells of the cluster is worth showing, too. */
-static void look_at(struct stream_report *r, uint16_t index, const struct record *record)
+static void look_at(struct stream_report *r, uint16_t index, const struct record *record,
+		    uint32_t first_segment)
 {
 	r->records++;
 	r->kinds[record->kind]++;
-	survivor_add_record(&found, index, record);
+	survivor_add_record(&found, index, record, first_segment);
 }
 
 /* read_log: all records; each has been checked when recovery hands it out. */
@@ -69,7 +70,8 @@ static void read_log(struct stream_report *r, struct blockdev *dev, uint16_t ind
 	r->sb.blank_from = 0; /* all is read: who checks a disk does not take its word for it */
 	w = wal_init(mem, &config, dev, &r->sb);
 	while ((rc = wal_recover_next(w, &record, &r->damage_offset)) == 1)
-		look_at(r, index, &record);
+		look_at(r, index, &record, wal_first(w));
+	survivor_end_log(&found, index);
 	r->bytes = wal_used_bytes(w);
 	r->places = wal_segments(w);
 	if (r->places != 0 && wal_segment(w) != 0) {

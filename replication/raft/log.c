@@ -16,6 +16,13 @@ uint64_t raft_log_size(const struct raft_config *config)
 	       config->bytes_max;
 }
 
+struct raft_extent raft_log_extent(const struct raft *r, uint64_t index)
+{
+	const bool has_term = index >= r->base && index <= r->last;
+
+	return (struct raft_extent) { r->base, r->last, has_term ? raft_log_term(r, index) : 0 };
+}
+
 uint64_t raft_log_below(const struct raft *r, uint64_t index, uint32_t term)
 {
 	uint64_t low = r->base, high = min_u64(index, r->last);

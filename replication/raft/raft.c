@@ -77,46 +77,26 @@ struct raft *raft_init(void *mem, const struct raft_config *config)
 	return r;
 }
 
-/*
- * raft_recover_jump: what lies between is committed, and gone from the log on disk; or a later
- * leader replaced what this log seemed to begin with.
- */
-static void raft_recover_jump(struct raft *r, const struct raft_entry *e)
+static void raft_recover_entry(struct raft *r, const struct raft_entry *e)
 {
-	if (e->term > r->term) {
+	const enum raft_entry_reading reading =
+		raft_reader_entry(&r->reader, raft_log_extent(r, e->index), e);
+
+	must(reading != RAFT_READ_GAP);
+	if (r->reader.partly && e->term > r->term) { /* the record of this term is gone */
 		r->term = e->term;
 		r->vote = RAFT_NODE_NONE;
 	}
-	if (e->index > r->base && e->index <= r->last + 1)
+	if (reading == RAFT_READ_KNOWN)
 		return;
-	raft_log_reset(r, e->index - 1, 0);
-	r->commit = min_u64(r->commit, r->base);
-	r->conf_index = 0; /* of an entry that is not there any more, perhaps */
-	r->floating = true;
-}
-
-static void raft_recover_entry(struct raft *r, const struct raft_entry *e)
-{
-	/* What was written again was cut short by a crash; the next life did all of it once more.
-	 */
-	if (r->began_late && r->last != 0 && e->index > r->last + 1) {
-		r->partly = true;
-		r->restated = false;
-	}
-	if (r->partly)
-		raft_recover_jump(r, e);
-	if (r->last == 0 && r->base == 0 && e->index > 1) {
-		r->base = r->last = e->index - 1;
-		r->floating = true;
-	}
-	if (e->index <= r->base)
-		return; /* the snapshot has it */
-	must(e->index <= r->last + 1);
 	must(e->term <= r->term);
-	if (e->index <= r->last && raft_log_term(r, e->index) == e->term)
-		return; /* written again */
-	if (e->index <= r->last)
+	if (reading == RAFT_READ_RESTARTS) {
+		raft_log_reset(r, e->index - 1, 0);
+		r->commit = min_u64(r->commit, r->base);
+		r->conf_index = 0; /* its entry may be gone */
+	} else if (e->index <= r->last) {
 		raft_log_truncate(r, e->index - 1);
+	}
 	must(raft_log_room(r, e->bytes));
 	raft_log_append(r, e, NULL);
 	/* Whoever made it had committed all but open_max before: DATA waits for that. */
@@ -151,17 +131,17 @@ void raft_recover(struct raft *r, const struct raft_record *record)
 void raft_recover_partly(struct raft *r)
 {
 	must(!r->started && r->last == 0);
-	r->partly = r->began_late = true;
+	raft_reader_begin_late(&r->reader);
 }
 
 bool raft_recover_lacks(const struct raft *r)
 {
-	return r->partly;
+	return r->reader.partly;
 }
 
 void raft_recover_restated(struct raft *r)
 {
-	r->restated = r->partly;
+	raft_reader_checkpoint(&r->reader);
 }
 
 bool raft_recover_room(const struct raft *r)
@@ -178,16 +158,15 @@ uint64_t raft_recover_apply(const struct raft *r)
 {
 	if (raft_log_room(r, RAFT_ENTRY_BYTES_MAX))
 		return 0;
-	return r->commit > r->base && !r->floating ? r->commit : 0;
+	return r->commit > r->base && !r->reader.floating ? r->commit : 0;
 }
 
 void raft_start(struct raft *r, uint64_t now_ns)
 {
+	const bool has_beginning = raft_reader_finish(&r->reader, r->last);
+
 	must(!r->started);
-	/* It was empty when it was written again, and only a snapshot could have begun it since. */
-	if (r->restated && r->last == 0)
-		r->partly = r->restated = false;
-	must(!r->floating && !r->partly); /* a log without its beginning */
+	must(has_beginning);
 	r->started = true;
 	/* A node that runs for the first time has lost nothing. */
 	r->cold = r->config.restart_wait_ns != 0 && (r->term > 1 || r->config.incarnation > 1);

@@ -13,6 +13,7 @@
 #define CAIRN_REPLICATION_RAFT_RAFT_PRIV_H
 
 #include "replication/core/wire/raft_wire.h"
+#include "replication/raft/reader.h"
 #include "replication/raft/tally.h"
 
 #define RAFT_ROUNDS 64u /* heartbeat rounds whose begin is remembered; a power of two */
@@ -76,7 +77,7 @@ struct raft_peer {
 	uint64_t regain_id;    /* its question (old_copy.c), answered when a quorum has answered */
 	uint64_t regain_round; /* this round; 0: it has not asked */
 	uint64_t suspect_round; /* newest round that it answered as a suspect (suspect.c) */
-	bool is_stale; /* according to that response */
+	bool is_stale;		/* according to that response */
 };
 
 /* Whether the peer can vote, but cannot acknowledge entries until it has received a snapshot. */
@@ -131,17 +132,14 @@ struct raft {
 	uint64_t data_lap;	       /* data_tail, rounded down to a multiple of bytes_max */
 	uint64_t base, last;	       /* entries base < index <= last are here */
 	uint32_t base_term;
-	uint64_t base_seq;	 /* of the record of the snapshot at base */
-	uint64_t durable;	 /* the log is durable up to this index */
-	uint64_t commit, proven; /* proven: see raft_set_proven */
-	uint64_t newest_result;	 /* see raft_note_result */
-	uint64_t matched;	 /* follower: up to here the log is that of this term's leader */
-	bool floating;	 /* recovery: the log began in the middle, its snapshot is to come */
-	bool held;	 /* raft_hold_log */
-	bool began_late; /* recovery: the oldest part of the log on disk is gone */
-	bool partly;	 /* recovery: it did so because the rest is gone: entries may be missing */
-	bool restated;	 /* recovery: the next snapshot says from where on none is */
-	uint32_t stripped;		  /* entries here without their data */
+	uint64_t base_seq;	   /* of the record of the snapshot at base */
+	uint64_t durable;	   /* the log is durable up to this index */
+	uint64_t commit, proven;   /* proven: see raft_set_proven */
+	uint64_t newest_result;	   /* see raft_note_result */
+	uint64_t matched;	   /* follower: up to here the log is that of this term's leader */
+	struct raft_reader reader; /* during recovery */
+	bool held;		   /* raft_hold_log */
+	uint32_t stripped;	   /* entries here without their data */
 	struct raft_conf conf, base_conf; /* newest in the log; at base */
 	uint64_t conf_index, base_conf_index;
 	uint8_t snap[RAFT_PAYLOAD_MAX]; /* conf at base, the user's state there */
@@ -319,6 +317,7 @@ bool raft_divergence_check(struct raft *r, const struct raft_message *m);
 uint64_t raft_log_size(const struct raft_config *config);
 /* raft_log_below: the highest index <= index whose term is <= term; base - 1: none known. */
 uint64_t raft_log_below(const struct raft *r, uint64_t index, uint32_t term);
+struct raft_extent raft_log_extent(const struct raft *r, uint64_t index);
 bool raft_log_room(const struct raft *r, uint32_t bytes);
 /* raft_log_append: at last + 1; there is room. actions NULL: recovered. */
 void raft_log_append(struct raft *r, const struct raft_entry *e, struct raft_actions *a);

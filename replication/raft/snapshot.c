@@ -62,65 +62,36 @@ void raft_restate(const struct raft *r, uint64_t index, uint8_t *data, struct ra
 					     .data = data };
 }
 
-/*
- * restated_ends_gap: all entries above this snapshot are in the log on disk, those that were read
- * before it, too.
- */
-static void restated_ends_gap(struct raft *r, const struct raft_entry *e)
+/* The log's beginning is still unknown, but recovery must free what the node had freed. */
+static void recover_early(struct raft *r, const struct raft_entry *e, bool keeps_entries)
 {
-	bool tail = e->index >= r->base && e->index < r->last;
-
-	r->partly = r->restated = false;
-	if (tail)
-		r->floating = true; /* what it went on from was not known */
-	else
-		raft_log_reset(r, e->index, e->term);
-	if (tail && e->index > r->base)
-		raft_log_compact(r, e->index);
-}
-
-/*
- * forget_like_then: this snapshot tells of a log whose beginning is not known yet. But what memory
- * had no room for then, it has none for now.
- */
-static void forget_like_then(struct raft *r, const struct raft_entry *e)
-{
-	if (e->index <= r->base)
-		return;
 	r->commit = max_u64(r->commit, e->index);
-	if (e->index <= r->last && raft_log_term(r, e->index) == e->term) {
+	if (keeps_entries) {
 		raft_log_compact(r, e->index);
 		return;
 	}
 	raft_log_reset(r, e->index, e->term);
-	r->conf_index = 0; /* of an entry that is not there any more, perhaps */
-	r->floating = true;
+	r->conf_index = 0; /* its entry may be gone */
 }
 
 void raft_snapshot_recover(struct raft *r, const struct raft_entry *e)
 {
+	const enum raft_snapshot_reading reading =
+		raft_reader_snapshot(&r->reader, raft_log_extent(r, e->index), e);
 	struct raft_conf conf;
 
-	if (r->partly && !r->restated) {
-		forget_like_then(r, e);
+	if (reading == RAFT_READ_STALE)
+		return;
+	if (r->reader.partly) {
+		recover_early(r, e, reading == RAFT_READ_COMPACTS);
 		return;
 	}
-	if (r->partly)
-		restated_ends_gap(r, e);
-	if (e->index < r->base && !r->floating)
+	if (reading == RAFT_READ_REPLACES) {
+		raft_snapshot_begin(r, e->index, e->term, e->data, e->bytes);
 		return;
-	if (e->index < r->base || e->index > r->last || e->index == r->base ||
-	    raft_log_term(r, e->index) != e->term) {
-		bool tail = e->index == r->base && (r->floating || r->base_term == e->term);
-
-		if (!tail) {
-			raft_snapshot_begin(r, e->index, e->term, e->data, e->bytes);
-			r->floating = false;
-			return;
-		}
-	} else {
+	}
+	if (e->index > r->base)
 		raft_log_compact(r, e->index);
-	}
 	must(e->bytes >= RAFT_CONF_BYTES);
 	must(raft_conf_decode(e->data, &conf));
 	raft_snapshot_keep(r, &conf, e->data + RAFT_CONF_BYTES, e->bytes - RAFT_CONF_BYTES);
@@ -130,7 +101,6 @@ void raft_snapshot_recover(struct raft *r, const struct raft_entry *e)
 	if (r->conf_index <= e->index)
 		raft_conf_set(r, &conf, e->index);
 	r->commit = max_u64(r->commit, e->index);
-	r->floating = false;
 }
 
 void raft_bootstrap_at(struct raft *r, uint64_t index, const struct raft_conf *conf,

@@ -9,6 +9,7 @@
 #include "replication/raft_shard/raft_shard_priv.h"
 #include "replication/replica_inspect.h"
 #include "tests/sim/sim.h"
+#include "tests/sim/sim_survivor.h"
 
 struct sim_images {
 	/* Private stand-ins for everything that a starting worker writes to. */
@@ -158,6 +159,34 @@ static size_t used_bytes(const struct sim *s)
 	return offsetof(struct sim_image, key) + sim_acked_keys(s) * sizeof(struct sim_image_key);
 }
 
+/* LOG-END: unsafe recovery finds the same last entry and configuration as a starting node. */
+static void check_log_ends(struct sim *s, uint8_t node, const struct sim_image *image)
+{
+	struct sim_logs logs = { .count = sim_workers(s, node) };
+	const uint32_t groups = sim_is_raft(s) ? s->plan.shards + 1u : 1;
+	struct sim_log_end ends[SHARDS_MAX + 1];
+
+	for (uint16_t log = 0; log < logs.count; log++)
+		logs.disk[log] = s->node[node].worker[log].disk;
+	if (!sim_survivor_log_ends(&logs, ends, groups))
+		return;
+	for (uint32_t group = 0; group < groups; group++) {
+		const struct sim_image_group *own = &image->group[group];
+		const struct sim_log_end *end = &ends[group];
+		const bool is_same = end->index == own->last && end->term == own->last_term &&
+				     memcmp(&end->conf, &own->conf, sizeof(own->conf)) == 0;
+
+		if (!is_same && end->index != 0) /* a node bootstraps a group without records */
+			sim_violation(
+				s,
+				"LOG-END: group %u of node %u ends at %llu in term %u with voters "
+				"%x, but unsafe recovery reads %llu in term %u with voters %x",
+				group, node, (unsigned long long)own->last, own->last_term,
+				own->conf.voters, (unsigned long long)end->index, end->term,
+				end->conf.voters);
+	}
+}
+
 static const struct sim_image *read_logs(struct sim *s, uint8_t node, bool audits)
 {
 	struct sim_image *image = &s->images->node[node];
@@ -171,6 +200,8 @@ static const struct sim_image *read_logs(struct sim *s, uint8_t node, bool audit
 		if (audits && image->error[log] == 0)
 			sim_stores_check_recovery(s, node, log, s->images->scratch.worker);
 	}
+	if (audits && image->readable)
+		check_log_ends(s, node, image);
 	s->overlaps.disks_read++;
 	return image;
 }

@@ -33,6 +33,29 @@ static bool look(const struct sim_logs *logs)
 	return true;
 }
 
+bool sim_survivor_log_ends(const struct sim_logs *logs, struct sim_log_end *ends, uint32_t count)
+{
+	static struct survivor audited;
+	static void *scratch;
+
+	if (!scratch)
+		scratch = aligned_alloc(BLOCK_BYTES, survivor_log_bytes());
+	must(scratch != NULL);
+	memset(&audited, 0, sizeof(audited));
+	for (uint16_t i = 0; i < logs->count; i++)
+		if (survivor_read(&audited, i, sim_disk_reader(logs->disk[i]), scratch) != 0)
+			return false;
+	for (uint32_t i = 0; i < count; i++) {
+		const struct survivor_group *g =
+			i == 0 ? &audited.stream[0].group[SURVIVOR_VIEW]
+			       : &audited.stream[(i - 1) % logs->count].group[i - 1];
+
+		ends[i] =
+			(struct sim_log_end) { g->log.terms.last, g->log.terms.last_term, g->conf };
+	}
+	return true;
+}
+
 bool sim_survivors_plan(const struct sim_logs *logs, uint32_t count)
 {
 	uint32_t at;

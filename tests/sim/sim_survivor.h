@@ -62,6 +62,18 @@ struct sim_salvage {
 bool sim_survivor_salvage(const struct sim_logs *own, const struct sim_salvage *job,
 			  uint64_t *ret_cluster);
 
+struct sim_log_end {
+	uint64_t index;
+	uint32_t term;
+	struct raft_conf conf;
+};
+
+/*
+ * Read the logs as unsafe recovery would after a power failure now, without disturbing the node.
+ * `ends` receives the view service's group and then the shards. Returns false if the tool refuses.
+ */
+bool sim_survivor_log_ends(const struct sim_logs *logs, struct sim_log_end *ends, uint32_t count);
+
 /* Return the membership state that the last recovery or salvage wrote. */
 const struct membership_state *sim_survivor_state(void);
 

@@ -8,6 +8,7 @@
 #ifndef CAIRN_MGMT_CAIRNUTIL_SALVAGE_SALVAGE_PRIV_H
 #define CAIRN_MGMT_CAIRNUTIL_SALVAGE_SALVAGE_PRIV_H
 
+#include "mgmt/cairnutil/salvage/log_terms.h"
 #include "mgmt/cairnutil/salvage/salvage.h"
 #include "mgmt/cairnutil/salvage/salvage_table.h"
 #include "mgmt/common/logged_view.h"
@@ -17,16 +18,15 @@
 struct salvage_raft {
 	struct raft_entry *pending; /* entries above `applied`, in order; they own their data */
 	size_t count, capacity;
-	struct salvage_table term_end;	  /* term -> index of its last entry */
-	struct salvage_table skipped;	  /* index -> term, of entries that a snapshot skipped */
-	uint64_t applied, snapshot, last; /* indexes */
+	struct log_terms terms;
+	uint64_t applied, snapshot; /* indexes */
 	uint64_t intact_from; /* no gap follows this entry; 0 if a gap may hide the last entries */
 	uint64_t suspect_below; /* a gap may hide that a new leader replaced the entries below it */
 	uint64_t copied_from;	/* a received snapshot skipped the entries from here on, or 0 */
 	uint64_t copied_to;	/* a received snapshot that no new entry has followed, or 0 */
 	uint64_t committed_to;	/* `applied` before the end of the log was executed */
 	struct raft_entry committed; /* the last applied entry whose term is known; no data */
-	uint32_t term, last_term, sealed_term, snapshot_term;
+	uint32_t term, sealed_term, snapshot_term;
 	struct salvage_txn *group; /* of the last entry that was applied, or NULL */
 	bool erased; /* a reset discarded the keys, and no snapshot has replaced them */
 };

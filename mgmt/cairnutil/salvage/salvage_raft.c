@@ -11,6 +11,7 @@
 #include "mgmt/cairnutil/salvage/plan.h"
 #include "mgmt/cairnutil/salvage/salvage_priv.h"
 #include "replication/core/wire/raft_wire.h"
+#include "replication/raft/reader.h"
 #include "replication/raft_shard/offline.h"
 #include "replication/raft_shard/raft_shard.h"
 
@@ -206,17 +207,6 @@ static const struct raft_entry *pending_at(const struct salvage_raft *raft, uint
 	return i < raft->count && raft->pending[i].index == index ? &raft->pending[i] : NULL;
 }
 
-/* Returns the term of a pending or skipped entry, or 0 if there is none. */
-static uint32_t term_at(const struct salvage_raft *raft, uint64_t index)
-{
-	const struct raft_entry *e = pending_at(raft, index);
-	const uint32_t *skipped = salvage_table_find(&raft->skipped, &index, sizeof(index));
-
-	if (e)
-		return e->term;
-	return skipped ? *skipped : 0;
-}
-
 static void drop_pending(struct salvage_raft *raft, size_t from, size_t to)
 {
 	if (from == to)
@@ -234,16 +224,8 @@ static void skip_to(struct salvage_raft *raft, uint64_t index)
 	raft->applied = max_u64(raft->applied, index);
 }
 
-/* A later record may still replace a skipped entry, and with it the entries that stay pending. */
 static void skip_to_snapshot(struct salvage_raft *raft, uint64_t index)
 {
-	for (size_t i = 0; i < raft->count && raft->pending[i].index <= index; i++) {
-		const struct raft_entry *e = &raft->pending[i];
-		uint32_t *term = salvage_table_get(&raft->skipped, &e->index, sizeof(e->index),
-						   sizeof(*term));
-
-		*term = e->term;
-	}
 	if (raft->copied_from == 0 && index > raft->applied)
 		raft->copied_from = raft->applied + 1;
 	raft->copied_to = index;
@@ -293,54 +275,53 @@ static void catch_up(struct salvage_replica *r, uint64_t index)
 	mark_gap(r); /* the gap may instead hide a snapshot that superseded these entries */
 }
 
-static void note_last(struct salvage_raft *raft, const struct raft_entry *e)
-{
-	uint64_t *end = salvage_table_get(&raft->term_end, &e->term, sizeof(e->term), sizeof(*end));
-
-	*end = max_u64(*end, e->index);
-	if (e->term < raft->last_term)
-		return;
-	raft->last_term = e->term;
-	raft->last = *end;
-}
-
 /* Discards the entries that `e` overwrites, and those after them. */
 static void truncate_log(struct salvage_raft *raft, const struct raft_entry *e)
 {
 	drop_pending(raft, count_below(raft, e->index), raft->count);
-	salvage_table_free(&raft->skipped);
-	for (const struct salvage_row *row = raft->term_end.first; row; row = row->next) {
-		uint64_t *end = row->item;
+	log_terms_truncate(&raft->terms, e->index, e->term);
+}
 
-		*end = min_u64(*end, e->index - 1);
+/*
+ * Describes the log for reading an entry. Any record may be missing here, so the reader's state
+ * means nothing. Instead, an applied entry of unknown term counts as part of the base, and an
+ * entry that is not applied has a term only if its data is pending.
+ */
+static struct raft_extent extent_at(const struct salvage_raft *raft, uint64_t index)
+{
+	struct raft_extent log = { .last = raft->terms.last };
+
+	if (index <= raft->applied || pending_at(raft, index))
+		log.term = log_terms_at(&raft->terms, index);
+	if (log.term == 0) {
+		log.base = raft->applied;
+		log.last = max_u64(log.last, log.base);
 	}
-	raft->last_term = e->term;
+	return log;
 }
 
 static void append(struct salvage_replica *r, const struct raft_entry *e)
 {
 	struct salvage_raft *raft = &r->raft;
-	const uint32_t known = term_at(raft, e->index);
+	const enum raft_entry_reading reading =
+		raft_reader_entry(&(struct raft_reader) { 0 }, extent_at(raft, e->index), e);
+	const uint32_t last_term = raft->terms.last_term;
+	const bool replaces =
+		reading != RAFT_READ_KNOWN && (e->index <= raft->terms.last || e->term < last_term);
 	struct raft_entry *added;
 
 	/* A leader sent this entry, and has thereby checked the log before it. */
-	if (known != 0 ? known != e->term : e->index > raft->last) {
-		salvage_table_free(&raft->skipped);
+	if (e->index > raft->terms.last || (replaces && log_terms_at(&raft->terms, e->index) != 0))
 		raft->copied_to = 0;
-	}
-	if (e->index <= raft->applied && known != 0 && known != e->term)
+	if (replaces)
 		truncate_log(raft, e);
-	if (e->index <= raft->applied || known == e->term) {
-		note_last(raft, e); /* relocated by compaction, or covered by a snapshot */
+	log_terms_add(&raft->terms, e->index, e->term);
+	if (reading == RAFT_READ_KNOWN || e->index <= raft->applied)
 		return;
-	}
-	if (raft->intact_from == 0 && r->gap_at != 0 && e->term != raft->last_term)
+	if (raft->intact_from == 0 && r->gap_at != 0 && e->term != last_term)
 		raft->suspect_below = e->index;
 	if (raft->intact_from == 0)
 		raft->intact_from = e->index;
-	if (e->index <= raft->last)
-		truncate_log(raft, e);
-	note_last(raft, e);
 	if (raft->count == raft->capacity) {
 		raft->capacity = 2 * raft->capacity + 64;
 		raft->pending = salvage_resize(raft->pending, raft->capacity * sizeof(*added));
@@ -350,26 +331,38 @@ static void append(struct salvage_replica *r, const struct raft_entry *e)
 	added->data = memcpy(salvage_alloc(e->bytes + 1u), e->data, e->bytes);
 }
 
+/* If the entry at the snapshot's index is missing, only a later term is evidence of a conflict. */
+static bool replaces_log(const struct salvage_raft *raft, const struct raft_entry *snapshot)
+{
+	struct raft_extent log = { .last = raft->terms.last,
+				   .term = log_terms_at(&raft->terms, snapshot->index) };
+
+	if (log.term == 0 && snapshot->term <= raft->terms.last_term)
+		return false;
+	return raft_reader_snapshot(&(struct raft_reader) { 0 }, log, snapshot) ==
+	       RAFT_READ_REPLACES;
+}
+
 static void replay_snapshot(struct salvage_raft *raft, const struct raft_entry *e)
 {
-	const uint32_t known = term_at(raft, e->index);
-	struct raft_entry first = { .index = raft->applied + 1, .term = e->term };
+	struct raft_entry first = { .index = min_u64(raft->applied + 1, e->index),
+				    .term = e->term };
 
 	if (raft->copied_from != 0 && raft->copied_from <= e->index) {
 		first.index = raft->copied_from;
 		raft->copied_from = 0;
 	}
 	/* Entries that do not lead up to the snapshot may never have been committed. */
-	if (known != 0 ? known != e->term : e->term > raft->last_term)
+	if (replaces_log(raft, e))
 		truncate_log(raft, &first);
-	if (e->index > raft->last && raft->intact_from != 0)
+	if (e->index > raft->terms.last && raft->intact_from != 0)
 		raft->intact_from = e->index + 1;
 	raft->snapshot = max_u64(raft->snapshot, e->index);
 	raft->snapshot_term = max_u32(raft->snapshot_term, e->term);
 	if (e->term == 1) /* the bootstrap snapshot, which has no keys */
 		skip_to(raft, e->index);
 	note_committed(raft, e);
-	note_last(raft, e);
+	log_terms_add(&raft->terms, e->index, e->term);
 }
 
 static void replay_user(struct salvage_replica *r, const struct record *record,
@@ -380,7 +373,7 @@ static void replay_user(struct salvage_replica *r, const struct record *record,
 		catch_up(r, load_u64(e->data) - 1);
 		apply_to(r, e->index, e);
 	} else if (e->term == RAFT_SHARD_RECORD_BEGIN && !r->raft.erased) {
-		apply_to(r, min_u64(e->index, r->raft.last), NULL);
+		apply_to(r, min_u64(e->index, r->raft.terms.last), NULL);
 	} else if (e->term == RAFT_SHARD_RECORD_SESSION) {
 		note_session(r, record);
 	} else if (e->term == RAFT_SHARD_RECORD_END) {
@@ -421,8 +414,7 @@ void salvage_raft_free(struct salvage_raft *raft)
 {
 	drop_pending(raft, 0, raft->count);
 	free(raft->pending);
-	salvage_table_free(&raft->term_end);
-	salvage_table_free(&raft->skipped);
+	log_terms_free(&raft->terms);
 }
 
 /* ---- the end of the log ---------------------------------------------------------------------- */
@@ -439,25 +431,22 @@ static void drop_recovery_entries(struct salvage_replica *r)
 	while (raft->count != 0) {
 		const struct raft_entry e = raft->pending[raft->count - 1];
 
-		if (e.index != raft->last || e.kind != RAFT_ENTRY_CONF ||
+		if (e.index != raft->terms.last || e.kind != RAFT_ENTRY_CONF ||
 		    e.bytes < RAFT_CONF_BYTES || !raft_conf_decode(e.data, &conf) ||
 		    raft_bits(conf.voters) != 1 ||
 		    ((conf.voters | conf.voters_old | conf.learners) >> r->source->scan.sb.node &
 		     1))
 			return;
 		truncate_log(raft, &e);
-		raft->last = e.index - 1;
 	}
 }
 
 /* By log matching, `newest` contains an entry if it contains a later one of the same term. */
 static bool contains(const struct salvage_raft *newest, const struct raft_entry *e)
 {
-	const uint64_t *end = salvage_table_find(&newest->term_end, &e->term, sizeof(e->term));
-
 	if (e->index <= newest->snapshot && e->term > newest->snapshot_term)
 		return false; /* the snapshot replaced it */
-	return end && e->index <= *end;
+	return e->index <= log_terms_end(&newest->terms, e->term);
 }
 
 /* Returns the entry of the log `newest` from any source, or NULL. */
@@ -481,9 +470,8 @@ static bool is_complete(const struct salvage_replica *r, const struct raft_entry
 			const struct salvage_raft *newest)
 {
 	const struct salvage_raft *log = newest ? newest : &r->raft;
-	const uint64_t *end = salvage_table_find(&log->term_end, &write->term, sizeof(write->term));
 	/* A group ends with its term. An unsafe recovery starts the next one 2^40 entries later. */
-	const uint64_t last = end ? min_u64(*end, log->last) : 0;
+	const uint64_t last = min_u64(log_terms_end(&log->terms, write->term), log->terms.last);
 	enum group_link link = GROUP_CONTINUES;
 
 	for (uint64_t index = write->index + 1; index <= last && link == GROUP_CONTINUES; index++) {
@@ -571,8 +559,8 @@ static bool is_tail_lost(const struct salvage *s, uint16_t shard)
 static struct report_shard log_end(const struct salvage_raft *raft)
 {
 	return (struct report_shard) { .sealed_term = raft->sealed_term,
-				       .log_term = raft->last_term,
-				       .last = raft->last };
+				       .log_term = raft->terms.last_term,
+				       .last = raft->terms.last };
 }
 
 /* The most up-to-date log, as Raft compares logs in an election. */
@@ -607,7 +595,7 @@ static uint64_t first_unverified(const struct salvage *s, uint16_t shard,
 			verified = max_u64(verified, raft->committed.index);
 		committed = max_u64(committed, raft->copied_to);
 		/* An unfinished snapshot leaves only its keys and the term of its sender. */
-		if (raft->term > max_u32(newest->last_term, newest->sealed_term))
+		if (raft->term > max_u32(newest->terms.last_term, newest->sealed_term))
 			committed =
 				max_u64(committed, max_u64(raft->applied, s->version_max[shard]));
 	}
@@ -620,7 +608,7 @@ static void finish_replicas(struct salvage *s, uint16_t shard)
 	const uint64_t unverified_from = first_unverified(s, shard, newest);
 	struct salvage_source *source;
 	/* The keys of an unfinished snapshot can be newer than any log. */
-	uint64_t needed = max_u64(newest->last, s->version_max[shard]);
+	uint64_t needed = max_u64(newest->terms.last, s->version_max[shard]);
 	const bool awaits_snapshot =
 		newest->applied < newest->snapshot && !pending_at(newest, newest->applied + 1);
 	bool member = false;
@@ -638,8 +626,8 @@ static void finish_replicas(struct salvage *s, uint16_t shard)
 		/* Effects and snapshots prove that entries exist, even if no source has them. */
 		needed = max_u64(needed, max_u64(r->raft.applied, r->floor));
 		s->version_max[shard] =
-			max_u64(s->version_max[shard], max_u64(needed, r->raft.last));
-		s->term_max = max_u32(s->term_max, r->raft.last_term);
+			max_u64(s->version_max[shard], max_u64(needed, r->raft.terms.last));
+		s->term_max = max_u32(s->term_max, r->raft.terms.last_term);
 	}
 	s->tail_lost[shard] = is_tail_lost(s, shard);
 	/* A lagging replica is current if the newest log supplies every entry that it lacks. */

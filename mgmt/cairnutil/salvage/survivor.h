@@ -17,17 +17,26 @@
 #ifndef CAIRN_MGMT_CAIRNUTIL_SALVAGE_SURVIVOR_H
 #define CAIRN_MGMT_CAIRNUTIL_SALVAGE_SURVIVOR_H
 
+#include "mgmt/cairnutil/salvage/log_terms.h"
 #include "mgmt/cairnutil/salvage/plan.h"
+#include "replication/raft/reader.h"
 #include "storage/wal.h"
 
 #define SURVIVOR_VIEW SHARDS_MAX /* group index of the view service */
 
-#define SURVIVOR_RUNS 8u
+/* A configuration in a Raft log. */
+struct survivor_conf {
+	uint64_t index;
+	struct raft_conf conf;
+};
 
-/* The indexes at which a Raft log is known to have one term. */
-struct survivor_run {
-	uint64_t first, last;
-	uint32_t term;
+/* The state of reading one Raft log. Only `terms.last` and `terms.last_term` outlast the read. */
+struct survivor_log {
+	struct raft_reader reader;
+	uint64_t base;
+	struct log_terms terms;
+	struct survivor_conf *confs; /* by index; a truncation uncovers an earlier one */
+	size_t conf_count;
 };
 
 /* What the log holds of one Raft group or Hermes shard. */
@@ -43,19 +52,12 @@ struct survivor_group {
 	struct raft_conf conf; /* the newest configuration */
 	uint64_t snapshot;     /* Raft: the log starts after this index */
 	uint64_t applied;      /* Raft: the keys reflect at least this index */
-	uint64_t conf_index;
-	uint32_t conf_term;
 	uint32_t term, sealed_term;
-	uint32_t log_term; /* term of the last entry */
-	uint64_t last;	   /* highest index of any term */
-	uint64_t index;	   /* highest index of log_term */
+	uint64_t last;	   /* highest index that the log has ever had */
 	uint64_t version;  /* Hermes: highest version of any key */
 	uint64_t part_tag; /* Hermes: of the latest part of a transaction, or 0 */
 	uint64_t reset_at; /* the number of the shard's last reset record in its log, or 0 */
-
-	struct survivor_run runs[SURVIVOR_RUNS]; /* of the newest terms; the last is log_term */
-	uint32_t run_count;
-	uint64_t base; /* the entries up to this index have not been read */
+	struct survivor_log log;
 };
 
 struct survivor_stream {
@@ -95,9 +97,13 @@ int survivor_read(struct survivor *s, uint16_t stream, struct blockdev *dev, voi
 /* survivor_open_log: prepares to read the stream's log from its start. */
 struct wal *survivor_open_log(const struct survivor_stream *stream, void *mem);
 
-/* survivor_add_record: for callers that read the log themselves. The stream's superblock must be
- * set. */
-void survivor_add_record(struct survivor *s, uint16_t stream, const struct record *record);
+/*
+ * For callers that read a log themselves, after setting the stream's superblock. `first_segment` is
+ * the result of wal_first. survivor_end_log must follow the last record, and frees memory.
+ */
+void survivor_add_record(struct survivor *s, uint16_t stream, const struct record *record,
+			 uint32_t first_segment);
+void survivor_end_log(struct survivor *s, uint16_t stream);
 
 /* survivor_is_partial: whether the node's Raft replica of the shard still awaits a full snapshot.
  */

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* survivor_read.c: extracts the Raft and membership state from a node's logs. */
 #include <errno.h>
+#include <stdlib.h>
 
 #include "mgmt/cairnutil/salvage/survivor.h"
 #include "mgmt/cairnutil/salvage/survivor_parts.h"
@@ -23,72 +24,85 @@ struct wal *survivor_open_log(const struct survivor_stream *stream, void *mem)
 	return wal_init(mem, &wal_config, stream->dev, &stream->sb);
 }
 
-/* Sets g->voters only if the configuration is the last entry and consists solely of voters. */
-static void read_conf(struct survivor_group *g, const struct raft_entry *e)
+static struct raft_extent extent_at(const struct survivor_log *log, uint64_t index)
 {
+	return (struct raft_extent) { log->base, log->terms.last,
+				      index >= log->base ? log_terms_at(&log->terms, index) : 0 };
+}
+
+/* Discards everything from `index` on, and ends the log with `e`. */
+static void replace_from(struct survivor_log *log, uint64_t index, const struct raft_entry *e)
+{
+	while (log->conf_count != 0 && log->confs[log->conf_count - 1].index >= index)
+		log->conf_count--;
+	if (index <= log->terms.last || e->term < log->terms.last_term)
+		log_terms_truncate(&log->terms, index, e->term);
+	log_terms_add(&log->terms, e->index, e->term);
+}
+
+/* Returns false if the log already had the entry. */
+static bool read_entry(struct survivor_log *log, const struct raft_entry *e)
+{
+	const enum raft_entry_reading reading =
+		raft_reader_entry(&log->reader, extent_at(log, e->index), e);
+
+	if (reading == RAFT_READ_KNOWN)
+		return false;
+	if (reading != RAFT_READ_APPENDS)
+		log->base = e->index - 1;
+	replace_from(log, e->index, e);
+	return true;
+}
+
+/* Returns false if the snapshot is stale. */
+static bool read_snapshot(struct survivor_log *log, const struct raft_entry *e)
+{
+	const enum raft_snapshot_reading reading =
+		raft_reader_snapshot(&log->reader, extent_at(log, e->index), e);
+
+	if (reading == RAFT_READ_STALE)
+		return false;
+	log->base = e->index;
+	if (reading == RAFT_READ_REPLACES)
+		replace_from(log, 0, e);
+	else
+		log_terms_add(&log->terms, e->index, e->term);
+	return true;
+}
+
+/* A snapshot's configuration goes before those of the entries that follow the snapshot. */
+static void add_conf(struct survivor_log *log, uint64_t index, const struct raft_conf *conf)
+{
+	size_t at = log->conf_count++;
+
+	log->confs = salvage_resize(log->confs, log->conf_count * sizeof(*log->confs));
+	for (; at != 0 && log->confs[at - 1].index > index; at--)
+		log->confs[at] = log->confs[at - 1];
+	log->confs[at] = (struct survivor_conf) { index, *conf };
+}
+
+static void read_entry_or_snapshot(struct survivor_group *g, const struct raft_record *raft)
+{
+	const struct raft_entry *e = &raft->entry;
+	const bool is_snapshot = raft->kind == RAFT_RECORD_SNAPSHOT;
+	struct survivor_log *log = &g->log;
+	const bool is_new = is_snapshot ? read_snapshot(log, e) : read_entry(log, e);
 	struct raft_conf conf;
 
-	if (e->bytes < RAFT_CONF_BYTES || !raft_conf_decode(e->data, &conf))
-		return;
-	/* Compaction may rewrite an older snapshot after a newer configuration entry. */
-	if (e->index >= g->conf_index || e->term > g->conf_term) {
-		g->conf = conf;
-		g->conf_index = e->index;
-		g->conf_term = e->term;
-	}
-	if (e->index >= g->last && (conf.voters_old | conf.learners | conf.witnesses) == 0)
-		g->voters = conf.voters;
-}
-
-/* Terms never decrease along a log, so an entry that breaks this order has replaced a suffix. */
-static bool conflicts(const struct survivor_group *g, const struct raft_entry *e)
-{
-	for (const struct survivor_run *run = g->runs; run < g->runs + g->run_count; run++)
-		if (run->term > e->term ? e->index >= run->first
-					: run->term < e->term && e->index <= run->last)
-			return true;
-	return false;
-}
-
-static void end_log_at(struct survivor_group *g, const struct raft_entry *e)
-{
-	struct survivor_run own = { e->index, e->index, e->term };
-	uint32_t kept = 0;
-
-	for (uint32_t i = 0; i < g->run_count; i++) {
-		struct survivor_run run = g->runs[i];
-
-		run.last = min_u64(run.last, e->index - 1);
-		if (run.term == e->term)
-			own.first = min_u64(own.first, run.first);
-		else if (run.term < e->term && run.first < e->index)
-			g->runs[kept++] = run;
-	}
-	if (kept == SURVIVOR_RUNS)
-		memmove(g->runs, g->runs + 1, --kept * sizeof(*g->runs));
-	g->runs[kept] = own;
-	g->run_count = kept + 1;
-	g->log_term = e->term;
-	g->index = e->index;
-}
-
-/*
- * Compaction repeats earlier entries, which do not move the end of the log. A replacement does, and
- * its term may be lower than that of the entries that it replaces. As in raft_recover_jump, so does
- * an entry outside the known part of a log whose beginning has been compacted.
- */
-static void read_index(struct survivor_group *g, const struct raft_entry *e, bool is_entry)
-{
-	bool jumps = is_entry && e->index > g->snapshot &&
-		     (e->index <= g->base || e->index > g->index + 1);
-
-	if (jumps)
-		g->base = e->index - 1;
 	g->last = max_u64(g->last, e->index);
 	g->term = max_u32(g->term, e->term);
-	if (jumps || e->term > g->log_term || (e->term == g->log_term && e->index > g->index) ||
-	    conflicts(g, e))
-		end_log_at(g, e);
+	if ((is_snapshot || e->kind == RAFT_ENTRY_CONF) && e->bytes >= RAFT_CONF_BYTES &&
+	    raft_conf_decode(e->data, &conf)) {
+		const bool has_only_voters =
+			(conf.voters_old | conf.learners | conf.witnesses) == 0;
+
+		if (is_new)
+			add_conf(log, e->index, &conf);
+		if (e->index == log->terms.last && has_only_voters)
+			g->voters = conf.voters;
+	}
+	if (log->conf_count != 0)
+		g->conf = log->confs[log->conf_count - 1].conf;
 }
 
 static void read_state(struct survivor *s, const struct record *record)
@@ -103,12 +117,10 @@ static void read_state(struct survivor *s, const struct record *record)
 	s->agreed = true;
 }
 
-static void read_raft(struct survivor *s, struct survivor_stream *stream,
-		      const struct record *record)
+static void read_raft(struct survivor *s, const struct survivor_stream *stream,
+		      struct survivor_group *g, const struct record *record)
 {
 	bool view = record->shard == RECORD_SHARD_VIEW;
-	struct survivor_group *g =
-		&stream->group[view ? SURVIVOR_VIEW : record->shard % SHARDS_MAX];
 	struct raft_record raft;
 
 	record_to_raft(record, &raft);
@@ -128,13 +140,11 @@ static void read_raft(struct survivor *s, struct survivor_stream *stream,
 		g->sealed_term = raft.sealed_term;
 		return;
 	}
-	if (raft.kind == RAFT_RECORD_SNAPSHOT || raft.entry.kind == RAFT_ENTRY_CONF)
-		read_conf(g, &raft.entry);
 	if (raft.kind == RAFT_RECORD_SNAPSHOT && raft.entry.term > 1 &&
 	    stream->sb.format != SUPERBLOCK_FORMAT_GROW)
 		g->snapshot = max_u64(g->snapshot, raft.entry.index);
 	g->has_entries |= raft.kind == RAFT_RECORD_ENTRY && raft.entry.kind != RAFT_ENTRY_CONF;
-	read_index(g, &raft.entry, raft.kind == RAFT_RECORD_ENTRY);
+	read_entry_or_snapshot(g, &raft);
 	if (view)
 		read_state(s, record);
 }
@@ -146,19 +156,39 @@ static void read_checkpoint(struct survivor_group *g, const struct record *recor
 		g->applied = max_u64(g->applied, load_u64(record->value));
 }
 
-void survivor_add_record(struct survivor *s, uint16_t stream, const struct record *record)
+void survivor_add_record(struct survivor *s, uint16_t stream, const struct record *record,
+			 uint32_t first_segment)
 {
-	struct survivor_group *g = &s->stream[stream].group[record->shard % SHARDS_MAX];
+	const bool view = record->shard == RECORD_SHARD_VIEW;
+	struct survivor_group *g =
+		&s->stream[stream].group[view ? SURVIVOR_VIEW : record->shard % SHARDS_MAX];
 
 	survivor_parts_note(s, stream, record);
+	if (first_segment > 1 && !g->log.reader.began_late)
+		raft_reader_begin_late(&g->log.reader);
+	/* A checkpoint is obsolete once compaction has freed a segment that it relies on. */
+	if (record->kind == RECORD_STATE && record->ts.version >= first_segment)
+		raft_reader_checkpoint(&g->log.reader);
 	if (record_is_raft(record))
-		read_raft(s, &s->stream[stream], record);
+		read_raft(s, &s->stream[stream], g, record);
 	else if (record->kind == RECORD_UPDATE)
 		g->version = max_u64(g->version, record->ts.version);
 	else if (record->kind == RECORD_RESET && record->ts.version != RECORD_RESET_CLIENTS)
 		g->copying = true;
-	else if (record->kind == RECORD_STATE && record->shard != RECORD_SHARD_VIEW)
+	else if (record->kind == RECORD_STATE && !view)
 		read_checkpoint(g, record);
+}
+
+void survivor_end_log(struct survivor *s, uint16_t stream)
+{
+	for (uint16_t i = 0; i <= SURVIVOR_VIEW; i++) {
+		struct survivor_log *log = &s->stream[stream].group[i].log;
+
+		log_terms_free(&log->terms);
+		free(log->confs);
+		log->confs = NULL;
+		log->conf_count = 0;
+	}
 }
 
 /* After an interrupted recovery, some logs may still have the old cluster ID. */
@@ -213,7 +243,8 @@ int survivor_read(struct survivor *s, uint16_t stream, struct blockdev *dev, voi
 		return -EPROTONOSUPPORT;
 	at->wal = survivor_open_log(at, mem);
 	while ((rc = wal_recover_next(at->wal, &record, &offset)) == 1)
-		survivor_add_record(s, stream, &record);
+		survivor_add_record(s, stream, &record, wal_first(at->wal));
+	survivor_end_log(s, stream);
 	if (rc == 0 && stream == 0 && ends_with_recovery(s, at->sb.cluster)) {
 		s->nodes = cluster_nodes(&s->state);
 		s->cluster = at->sb.cluster;
@@ -241,7 +272,7 @@ bool survivor_is_partial(const struct survivor *s, uint16_t shard)
 	if (g->snapshot != 0 && g->applied == 0 && !g->has_entries &&
 	    !(sb->flags & SUPERBLOCK_WITNESS))
 		return true;
-	return sb->engine == ENGINE_RAFT && (g->copying || (g->index == 0 && began_empty));
+	return sb->engine == ENGINE_RAFT && (g->copying || (g->log.terms.last == 0 && began_empty));
 }
 
 /* ---- recovery of several nodes --------------------------------------------------------------- */
@@ -281,8 +312,8 @@ void survivor_report(const struct survivor *s, struct report *ret_report)
 			.seen = raft ? g->seen || survivor_is_partial(s, shard) : g->version != 0,
 			.copying = survivor_is_partial(s, shard),
 			.term = g->term,
-			.log_term = g->log_term,
-			.last = raft ? g->index : g->version,
+			.log_term = g->log.terms.last_term,
+			.last = raft ? g->log.terms.last : g->version,
 			.version = g->version,
 			.conf = g->conf,
 			.sealed_term = g->sealed_term,

@@ -37,7 +37,7 @@ static bool needs_conf(const struct survivor *s, const struct survivor_stream *s
 	if (shard == SURVIVOR_VIEW)
 		return stream == &s->stream[0] && !survivor_has_state(s);
 	/* A partial replica cannot become leader anyway. */
-	if (s->from[shard] != stream->sb.node && (g->copying || g->index == 0))
+	if (s->from[shard] != stream->sb.node && (g->copying || g->log.terms.last == 0))
 		return false;
 	/* A shard without any record would otherwise bootstrap with the lost nodes as voters. */
 	if (!g->seen)
@@ -205,8 +205,8 @@ static int append_follower(const struct survivor *s, struct survivor_stream *at,
 	uint8_t data[RAFT_CONF_BYTES];
 	struct raft_record record = {
 		.kind = RAFT_RECORD_ENTRY,
-		.entry = { .index = g->index + 1,
-			   .term = g->log_term,
+		.entry = { .index = g->log.terms.last + 1,
+			   .term = g->log.terms.last_term,
 			   .kind = RAFT_ENTRY_CONF,
 			   .data = data,
 			   .bytes = sizeof(data) },

@@ -310,8 +310,8 @@ static void retry_of_skipped_entry(void **state)
 	stop(0);
 	restore_images();
 	s = merge(1, true);
-	entry.entry.index = s->sources->replica[shard].raft.last + 1;
-	entry.entry.term = s->sources->replica[shard].raft.last_term;
+	entry.entry.index = s->sources->replica[shard].raft.terms.last + 1;
+	entry.entry.term = s->sources->replica[shard].raft.terms.last_term;
 	salvage_destroy(s);
 
 	put.seen = (uint32_t)entry.entry.index - 1;
@@ -364,8 +364,8 @@ static void group_without_effects(void **state)
 		stop(0);
 		restore_images();
 		s = merge(1, true);
-		entry.entry.index = s->sources->replica[shard].raft.last;
-		entry.entry.term = s->sources->replica[shard].raft.last_term;
+		entry.entry.index = s->sources->replica[shard].raft.terms.last;
+		entry.entry.term = s->sources->replica[shard].raft.terms.last_term;
 		salvage_destroy(s);
 
 		append_put(&entry, 77, 0, "before");
@@ -489,8 +489,8 @@ static void group_is_kept_whole(void **state)
 		prepare_txn(ENGINE_RAFT, 0);
 		restore_images();
 		s = merge(1, true);
-		entry.entry.index = s->sources->replica[TXN_SHARD].raft.last;
-		entry.entry.term = s->sources->replica[TXN_SHARD].raft.last_term;
+		entry.entry.index = s->sources->replica[TXN_SHARD].raft.terms.last;
+		entry.entry.term = s->sources->replica[TXN_SHARD].raft.terms.last_term;
 		salvage_destroy(s);
 		for (uint8_t n = 0; n < 2; n++)
 			append_group(n, entry, variant & 1, is_followed);

@@ -22,8 +22,8 @@ static struct raft_record stop_idle_cluster(void)
 		stop(n);
 	restore_images();
 	s = merge(3, true);
-	end.entry.index = s->sources->replica[shard_of_key0()].raft.last;
-	end.entry.term = s->sources->replica[shard_of_key0()].raft.last_term;
+	end.entry.index = s->sources->replica[shard_of_key0()].raft.terms.last;
+	end.entry.term = s->sources->replica[shard_of_key0()].raft.terms.last_term;
 	salvage_destroy(s);
 	return end;
 }

@@ -463,8 +463,9 @@ static void partial_state_transfer(void **state)
 		survivor.stream[0].group[4] = (struct survivor_group) { 0 };
 		for (uint32_t i = 0; i < records; i++) {
 			record_of_raft(&record, 4, &begun[i]);
-			survivor_add_record(&survivor, 0, &record);
+			survivor_add_record(&survivor, 0, &record, 1);
 		}
+		survivor_end_log(&survivor, 0);
 		assert_true(survivor_is_partial(&survivor, 4) &&
 			    !survivor_is_partial(&survivor, 3));
 		survivor_report(&survivor, &reports[0]);
@@ -565,10 +566,11 @@ static void snapshot_without_keys(void **state)
 
 	(void)state;
 	for (size_t i = 0; i < ARRAY_LEN(records); i++) {
-		survivor_add_record(&node, 0, &records[i]);
+		survivor_add_record(&node, 0, &records[i], 1);
 		survivor_report(&node, &found);
 		assert_int_equal(plan_ends_before(&found.shard[0], &complete), i < 2);
 	}
+	survivor_end_log(&node, 0);
 }
 
 /* Each log begins at entry 10, within a suffix of term 5 that starts at entry 8. */
@@ -594,10 +596,53 @@ static void end_of_a_compacted_log(void **state)
 			struct record record;
 
 			record_of_raft(&record, 0, &raft);
-			survivor_add_record(&node, 0, &record);
+			survivor_add_record(&node, 0, &record, 2);
 		}
-		assert_int_equal(node.stream[0].group[0].index, logs[i].end[0]);
-		assert_int_equal(node.stream[0].group[0].log_term, logs[i].end[1]);
+		survivor_end_log(&node, 0);
+		assert_int_equal(node.stream[0].group[0].log.terms.last, logs[i].end[0]);
+		assert_int_equal(node.stream[0].group[0].log.terms.last_term, logs[i].end[1]);
+	}
+}
+
+/* Adds an entry to shard 0. It is a configuration unless `voters` is 0. */
+static void add_entry(struct survivor *node, uint64_t index, uint32_t term, uint8_t voters)
+{
+	uint8_t data[RAFT_CONF_BYTES];
+	const struct raft_record raft = {
+		.kind = RAFT_RECORD_ENTRY,
+		.entry = { .index = index,
+			   .term = term,
+			   .kind = voters ? RAFT_ENTRY_CONF : RAFT_ENTRY_NOOP,
+			   .data = data,
+			   .bytes = voters ? sizeof(data) : 0 },
+	};
+	struct record record;
+
+	raft_conf_encode(data, &(struct raft_conf) { .voters = voters });
+	record_of_raft(&record, 0, &raft);
+	survivor_add_record(node, 0, &record, 1);
+}
+
+/* An entry of an old term replaces any number of failed terms, and the configurations in them. */
+static void end_after_failed_terms(void **state)
+{
+	static struct survivor node;
+	const struct survivor_group *g = &node.stream[0].group[0];
+
+	(void)state;
+	for (uint32_t terms = 1; terms < 5000; terms *= 3) {
+		memset(&node, 0, sizeof(node));
+		add_entry(&node, 1, 1, 7);
+		for (uint32_t i = 0; i < terms; i++)
+			add_entry(&node, 2 + i, 3 + i, i == 0 ? 3 : 0);
+		add_entry(&node, 2, 2, 0);
+		assert_int_equal(g->log.terms.last, 2);
+		assert_int_equal(g->log.terms.last_term, 2);
+		assert_int_equal(g->conf.voters, 7);
+		/* A resumed recovery must recognise the configuration that it has appended. */
+		add_entry(&node, 3, 2, 1);
+		assert_int_equal(g->voters, 1);
+		survivor_end_log(&node, 0);
 	}
 }
 
@@ -606,6 +651,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(snapshot_without_keys),
 		cmocka_unit_test(end_of_a_compacted_log),
+		cmocka_unit_test(end_after_failed_terms),
 		cmocka_unit_test(raft_at_each_write),
 		cmocka_unit_test(hermes_at_each_write),
 		cmocka_unit_test(retries_need_no_more_space),
