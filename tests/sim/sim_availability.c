@@ -248,6 +248,7 @@ static void review_recovery(struct sim *s)
 	} else if (!sim_availability_is_lost(s)) {
 		a->reading_last = false;
 		restart_corrupt_nodes(s);
+		sim_move_update_peer_blocks(s);
 		/* A moved node that has lost its log knows only its peers' new addresses. */
 		if (s->at_risk && s->overlaps.logs_set_aside != 0 && s->phase == PHASE_DRAIN)
 			sim_move_complete(s);

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "tests/sim/sim_move.h"
 
+#include "replication/membership/membership_priv.h"
 #include "tests/sim/sim.h"
 
 #define STREAM 200u
@@ -77,6 +78,46 @@ void sim_move_complete(struct sim *s)
 	for (uint8_t n = 0; n < s->plan.nodes; n++) {
 		if (!s->node[n].up || s->move.ip[n] == s->move.file[n][s->node[n].number])
 			continue;
+		sim_node_crash(s, n);
+		sim_node_start(s, n);
+	}
+}
+
+/* Whether a running node's configuration, log or memory has the present address of `peer`. */
+static bool knows_address(const struct sim *s, uint8_t node, uint8_t peer)
+{
+	const struct membership *m = sim_node_service(s, node);
+	const uint32_t ip = s->move.ip[peer];
+
+	return m && (s->move.file[node][peer] == ip || m->address[peer].ip == ip ||
+		     m->latest.node[peer].ip == ip || m->agreed.node[peer].ip == ip);
+}
+
+/* No frame can pass between an isolated node and a registered peer, whatever the protocol does. */
+static bool is_isolated(const struct sim *s, uint8_t node)
+{
+	bool has_peer = false;
+
+	for (uint8_t n = 0; n < s->plan.nodes; n++) {
+		if (n == node || s->service.newest.node[n].want == WANT_NONE)
+			continue;
+		if (!sim_node_service(s, n) || knows_address(s, node, n) ||
+		    knows_address(s, n, node))
+			return false;
+		has_peer = true;
+	}
+	return has_peer;
+}
+
+void sim_move_update_peer_blocks(struct sim *s)
+{
+	for (uint8_t n = 0; n < s->plan.nodes; n++) {
+		if (!sim_node_service(s, n) || !s->node[n].lost_state || !is_isolated(s, n))
+			continue;
+		sim_trace(s, "the operator updates the peer blocks of node %u", n);
+		for (uint8_t peer = 0; peer < s->plan.nodes; peer++)
+			if (peer != n)
+				s->move.file[n][peer] = s->move.ip[peer];
 		sim_node_crash(s, n);
 		sim_node_start(s, n);
 	}

@@ -39,4 +39,10 @@ bool sim_move_is_pending(const struct sim *s);
 /* Restart each node that still runs at its former address. */
 void sim_move_complete(struct sim *s);
 
+/*
+ * A node that loses its log also loses its peers' new addresses. If it has moved too, no node can
+ * find it. Give each such node the addresses in its configuration, and restart it.
+ */
+void sim_move_update_peer_blocks(struct sim *s);
+
 #endif

@@ -201,6 +201,7 @@ void sim_remedy_run(struct sim *s)
 	s->availability.active = false;
 	sim_loss_end_faults(s);
 	sim_move_complete(s);
+	sim_move_update_peer_blocks(s);
 	sim_operator_stop(s);
 	compare_replicas(s);
 	has_served = await_writes(s, PATIENCE * sim_loss_settle_ns(s));

@@ -427,6 +427,40 @@ static void third_node_introduces_them(void **state)
 	}
 }
 
+/*
+ * Node 0 moves. Node 1 then loses the log that recorded this, and moves too. Neither has the
+ * other's address until the operator updates a peer block, on either node.
+ */
+static void peer_block_reunites_two_moved_nodes(void **state)
+{
+	(void)state;
+	for (uint8_t edited = 0; edited < 2; edited++) {
+		struct rig *r = rig_prepare(2, 0, ENGINE_RAFT);
+
+		r->lives = true;
+		rig_found(r);
+		assert_true(rig_until(r, rig_members, 3, 2 * SECOND));
+		rig_run(r, SECOND);
+		rig_kill(r, 0);
+		r->node[0].ip = MOVED;
+		rig_start(r, 0);
+		assert_true(rig_until(r, is_agreed, 0, 5 * SECOND));
+		rig_run(r, SECOND);
+		rig_kill(r, 1);
+		r->node[1].records = 0;
+		r->node[1].forgot = r->node[1].joining = true;
+		r->node[1].ip = MOVED + 1;
+		rig_start(r, 1);
+		assert_false(rig_until(r, is_agreed, 1, 10 * SECOND));
+		rig_kill(r, edited);
+		r->node[edited].file[1 - edited] = r->node[1 - edited].ip;
+		rig_start(r, edited);
+		assert_true(rig_until(r, is_agreed, 1, 20 * SECOND));
+		assert_true(rig_until(r, rig_led, 0, 5 * SECOND));
+		rig_destroy(r);
+	}
+}
+
 /* Node 0 stops before the disk of node 1 is registered. Node 1 then moves, and node 2 is lost. */
 static void lagging_node_accepts_a_moved_peer(void **state)
 {
@@ -496,6 +530,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(one_node_moves),
 		cmocka_unit_test(the_cluster_moves),
+		cmocka_unit_test(peer_block_reunites_two_moved_nodes),
 		cmocka_unit_test(founders_move),
 		cmocka_unit_test(one_after_the_other),
 		cmocka_unit_test(the_witness_tells),
