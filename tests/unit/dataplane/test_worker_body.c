@@ -743,6 +743,92 @@ static void unused_corrupt_body_is_fetched_again(void **state)
 	rig_end();
 }
 
+/* Entries that take node 1's memory, and that nothing can reclaim. */
+static struct {
+	struct entry *entry[4096];
+	uint32_t count;
+	enum { ABSENT, FILLS_KEYS, FILLS_BYTES, REMOVED } phase;
+} filler;
+
+static void add_fillers(uint32_t value_bytes)
+{
+	struct store *store = worker_store(rig.node[1].worker);
+
+	while (filler.count < ARRAY_LEN(filler.entry)) {
+		const uint8_t key[] = { 'f', (uint8_t)(filler.count >> 8), (uint8_t)filler.count };
+		struct entry *e = store_insert(store, store_hash(store, key, sizeof(key)), key,
+					       sizeof(key), value_bytes);
+
+		if (!e)
+			return;
+		filler.entry[filler.count++] = e;
+	}
+}
+
+static void remove_fillers(void)
+{
+	while (filler.count != 0)
+		store_remove(worker_store(rig.node[1].worker), filler.entry[--filler.count]);
+}
+
+static bool has_key(uint8_t node)
+{
+	struct store *store = worker_store(rig.node[node].worker);
+	const uint8_t *key = (const uint8_t *)"key";
+	const struct entry *e = store_find(store, store_hash(store, key, 3), key, 3);
+
+	return e && e->version != 0;
+}
+
+/* Runs when node 0 sends, so that node 1 is not in the middle of a step. */
+static bool move_fillers(const struct netdev_buf *buf)
+{
+	const struct bodies *all = bodies(1);
+	const bool has_body = all->oldest != BODY_NONE && body_is_whole(all, all->oldest);
+
+	(void)buf;
+	if (rig.node[0].worker->base.now_ns == rig.node[1].worker->base.now_ns)
+		return false;
+	if (filler.phase == ABSENT && has_key(0) && all->count != 0) {
+		add_fillers(0); /* the body can arrive, but its INV gets no entry */
+		filler.phase = FILLS_KEYS;
+	} else if (filler.phase == FILLS_KEYS && has_body) {
+		remove_fillers();
+		for (uint32_t bytes = VALUE_BYTES_MAX; bytes != 0; bytes /= 2)
+			add_fillers(bytes);
+		filler.phase = FILLS_BYTES;
+	} else if (filler.phase == FILLS_BYTES && !has_body) {
+		assert_false(has_key(1));
+		remove_fillers();
+		filler.phase = REMOVED;
+	}
+	return false;
+}
+
+/*
+ * An INV whose body has arrived finds no memory for its key, and the node reclaims that very body.
+ * It must drop the INV, and fetch the body again after the retransmission.
+ */
+static void inv_loses_its_body_to_reclamation(void **state)
+{
+	uint64_t session;
+
+	(void)state;
+	rig_engine = ENGINE_HERMES;
+	rig_make(2, 1);
+	for (uint8_t n = 0; n < 2; n++) {
+		rig.node[n].config.store.keys_max = ARRAY_LEN(filler.entry);
+		rig_start(n);
+	}
+	rig_serve();
+	session = open_session(0);
+	rig.drops = move_fillers;
+	assert_int_equal(put(0, session, "key", 1, 40000), STATUS_OK);
+	assert_int_equal(filler.phase, REMOVED);
+	expect(1, open_session(1), "key", 1, 40000);
+	rig_end();
+}
+
 int main(void)
 {
 	static int raft = 1, midway = 1;
@@ -776,6 +862,7 @@ int main(void)
 		cmocka_unit_test(corrupt_body_in_the_log_stops_no_node),
 		cmocka_unit_test(raft_stops_at_a_damaged_uncommitted_body),
 		cmocka_unit_test(unused_corrupt_body_is_fetched_again),
+		cmocka_unit_test(inv_loses_its_body_to_reclamation),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
