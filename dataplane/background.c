@@ -120,6 +120,7 @@ uint32_t background_poll(struct worker *w, bool is_idle)
 	did = serve_walks(w, budget, is_idle);
 	if (wal_seq_next(w->log.wal) != b->seq)
 		b->awaited_seq = wal_seq_next(w->log.wal) - 1;
+	census_poll(&w->shards);
 	did += sweep(w, budget);
 	did += compact(w, budget);
 	if (spilling_poll(&w->log)) {

@@ -19,6 +19,7 @@ dataplane_core_sources = files(
   'shards/admission.c', 'shards/locks/commit_space.c', 'shards/fence.c', 'shards/results.c',
   'shards/prefetch.c', 'shards/scan_index.c', 'shards/scan_search.c',
   'shards/flush_guard.c', 'shards/hosted_space.c', 'shards/quota.c',
+  'shards/census.c',
   'shards/deliver.c', 'shards/expiry.c', 'shards/locks/lock_monitor.c', 'shards/locks/lock_queue.c', 'shards/scan.c', 'shards/shards.c', 'shards/step.c', 'shards/sweep.c',
   'shards/locks/excerpt.c', 'shards/feed.c', 'shards/get_many.c', 'shards/readers.c', 'shards/sample.c', 'shards/watchers.c', 'shards/write_pause.c',
   'tx/bundler.c', 'tx/confirm.c', 'tx/long_value.c', 'tx/push.c', 'tx/routes.c', 'tx/seal.c', 'tx/tx.c',

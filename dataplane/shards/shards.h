@@ -8,6 +8,7 @@
 #define CAIRN_DATAPLANE_SHARDS_SHARDS_H
 
 #include "dataplane/log/log.h"
+#include "dataplane/shards/census.h"
 #include "dataplane/shards/fence.h"
 #include "dataplane/shards/fetch_queue.h"
 #include "dataplane/shards/flush_guard.h"
@@ -81,7 +82,8 @@ struct shards {
 	uint32_t sweep_asked;		     /* tombstones assured since that distance grew */
 	uint64_t walk_visits;		     /* entries that catch-up has examined since startup */
 	uint64_t walk_flush_ns;		     /* the last iteration that transmitted before a walk */
-	uint64_t sweep_visits;		     /* entries visited since startup */
+	struct census_state census;
+	uint64_t sweep_visits; /* entries visited since startup */
 
 	struct lock_monitor locks;
 

@@ -153,6 +153,7 @@ struct worker_extra {
 	int64_t clock_correction_ms; /* replica_agreed_ms less the wall clock; 0 only if unknown */
 	uint64_t keys_lapsed_ns;     /* since when guard.outdated has been set (monotonic), or 0 */
 	struct spill_stats spill;
+	uint64_t undecided_keys; /* see dataplane/shards/census.h */
 };
 
 _Static_assert(sizeof(struct worker_extra) <= STATS_EXTRA_BYTES, "slots have a fixed size");

@@ -13,11 +13,11 @@
 #include "mgmt/cli/user.h"
 #include "mgmt/kv/kv_endpoints.h"
 #include "mgmt/kv/kv_guard.h"
-#include "mgmt/kv/lease/kv_lease.h"
 #include "mgmt/kv/kv_pipe.h"
 #include "mgmt/kv/kv_print.h"
 #include "mgmt/kv/kv_record.h"
 #include "mgmt/kv/kv_ttl.h"
+#include "mgmt/kv/lease/kv_lease.h"
 #include "mgmt/os/clock.h"
 
 #define ASK_AGAIN_MS 20u
@@ -155,6 +155,13 @@ static int fail(const char *verb, const struct cairn_op *op, const struct cairn_
 		snprintf(cure, sizeof(cure), "upgrade node %u first", result->node);
 		r.cure = cure;
 	}
+	if (result->status == CAIRN_BUSY && result->number == CAIRN_UNDECIDED)
+		r = (struct kv_reason) {
+			"CAIRN-1175",
+			"the key is undecided, because it was being changed when the "
+			"cluster became read-only",
+			"restore the missing members; see cairnctl health"
+		};
 	if (result->status == CAIRN_NOT_SERVING && kv_endpoints_hint())
 		r.cure = kv_endpoints_hint();
 	if (result->status == CAIRN_TOO_LARGE && op->kind == CAIRN_EDIT &&
@@ -243,8 +250,8 @@ int kv_open(const struct kv_options *k, struct kv_target *ret_target, struct fee
 		return feedback_fail(o, CTL_EXIT_DENIED, "CAIRN-0407", NULL, "%s", error);
 	if (rc)
 		return feedback_fail(o, rc == -EINVAL ? CTL_EXIT_USAGE : CTL_EXIT_UNREACHABLE,
-				    "CAIRN-0413", "cairnctl help kv get", "endpoints '%s': %s",
-				    k->endpoints, *error ? error : strerror(-rc));
+				     "CAIRN-0413", "cairnctl help kv get", "endpoints '%s': %s",
+				     k->endpoints, *error ? error : strerror(-rc));
 	*ret_target = t;
 	return CTL_EXIT_OK;
 }

@@ -66,7 +66,7 @@ int kv_list(const struct ctl_call *call)
 	if (rc)
 		return rc;
 	scan = kv_range_open(target.client, &range);
-	while ((status = cairn_scan_next(scan, &found)) == CAIRN_OK && !output_broken())
+	while ((status = kv_scan_next(scan, 0, &found)) == CAIRN_OK && !output_broken())
 		print_key(call, found);
 	cairn_scan_close(scan);
 	rc = output_flush();

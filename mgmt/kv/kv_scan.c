@@ -3,6 +3,8 @@
 
 #include <inttypes.h>
 
+#include "dataplane/client/handle/direct.h"
+#include "mgmt/kv/kv_pipe.h"
 #include "mgmt/kv/kv_record.h"
 #include "mgmt/os/clock.h"
 #include "replication/core/base.h"
@@ -43,6 +45,18 @@ static bool should_retry(struct retry *p, enum cairn_status status)
 	return true;
 }
 
+/* The range continues after such a key, and ends with an error if it had to omit it. */
+static bool note_undecided(const struct cairn_scan *scan)
+{
+	static uint64_t count;
+	struct cairn_bytes key;
+
+	if (!direct_scan_undecided(scan, &key))
+		return false;
+	kv_pipe_name(++count, 0, key, "undecided until the cluster accepts writes");
+	return true;
+}
+
 enum cairn_status kv_scan_next(struct cairn_scan *scan, uint64_t patience_ns,
 			       const struct cairn_found **ret_found)
 {
@@ -51,7 +65,7 @@ enum cairn_status kv_scan_next(struct cairn_scan *scan, uint64_t patience_ns,
 
 	do
 		status = cairn_scan_next(scan, ret_found);
-	while (should_retry(&p, status));
+	while (note_undecided(scan) || should_retry(&p, status));
 	return status;
 }
 

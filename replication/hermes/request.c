@@ -6,7 +6,9 @@
  * before waits until that node can finish nothing any more; a raft shard hands it to its leader,
  * whose log tells whether it was done (raft_shard/request.c).
  */
+#include "replication/core/absent.h"
 #include "replication/core/txn/replica_sequence.h"
+#include "replication/core/undecided.h"
 #include "replication/core/wire/changes.h"
 #include "replication/hermes/execute.h"
 #include "replication/hermes/hermes_priv.h"
@@ -383,29 +385,50 @@ static void queue_get(struct replica *r, const struct event *ev, struct actions 
 }
 
 /*
- * No update in flight can finish in a read-only view, and a standby may resume without it. Only a
- * backup may therefore read its value, unless it changes no value. That holds for a lock, and for
- * a release or a rewrite by the sequencer, which both keep the key's visible version.
+ * Another member may know that the update has committed, and then responds to its replay with a
+ * VAL. The client therefore repeats the request. Returns false if the client is too old for that.
  */
-static bool reads_in_flight(struct replica *r, const struct event *ev)
+static bool report_undecided(struct replica *r, const struct event *ev, struct actions *a)
 {
-	const struct entry *e = ev->entry;
+	const struct session *s = session_find(&r->sessions, ev->header->session);
+	struct wire_message m = { WIRE_RESULT, .status = STATUS_BUSY,
+				  .ts = { 0, WIRE_BUSY_UNDECIDED }, .id = ev->message->id };
+	struct entry *e = ev->entry;
 
-	if (!r->view.read_only || !e || entry_is_settled(e) || refusal(r, ev) != STATUS_OK)
+	if (!s || !release_supports(s->release, FEATURE_UNDECIDED_REPLIES))
 		return false;
-	return (ev->message->flags & WIRE_LATEST) ||
-	       !op_ts_same(entry_visible_ts(e), entry_ts(e)) ||
-	       (entry_is_locked(e) && !value_is_record(e->flags, entry_value(e))); /* C-UNDECIDED */
+	/* Without a lease, a newer view may accept writes, so the client must try another node. */
+	if (!view_may_answer(r))
+		m = (struct wire_message) { WIRE_RESULT, .status = STATUS_NOT_SERVING, .id = m.id };
+	replica_count_request(r, WIRE_GET);
+	replica_reply(a, ev->header->session, &ev->from, &m);
+	if (e->op == OP_NONE && e->wait == OP_NONE && op_room(r))
+		op_visit(r, e, a);
+	return true;
 }
 
-/* An overdue key is returned too, because it exists until its delete commits (D-LIN). */
-static void read_in_flight(struct replica *r, const struct event *ev, struct actions *a)
+/*
+ * Responds without an operation, because updates that cannot finish may hold all of them. An
+ * overdue key is returned too, because it exists until its delete commits (D-LIN).
+ */
+static bool read_in_read_only_view(struct replica *r, const struct event *ev, struct actions *a)
 {
+	const struct entry *e = ev->entry;
+	struct entry absent;
 	struct op op = { 0 };
 
+	if (!r->view.read_only || refusal(r, ev) != STATUS_OK)
+		return false;
+	if (e && undecided_if_read_only(e) && !(ev->message->flags & WIRE_LATEST))
+		return report_undecided(r, ev, a);
+	if (!e) {
+		absent = entry_absent(ev->message->key, ev->message->key_bytes);
+		e = &absent;
+	}
 	replica_count_request(r, WIRE_GET);
 	fill_op(r, &op, ev);
-	execute_read(r, &op, ev->entry, NULL, a);
+	execute_read(r, &op, e, NULL, a);
+	return true;
 }
 
 /* H-READ-PREVIOUS */
@@ -423,13 +446,11 @@ static bool read_previous(struct replica *r, const struct event *ev, struct acti
 
 static void on_get(struct replica *r, const struct event *ev, struct actions *a)
 {
-	if (read_previous(r, ev, a))
+	if (read_previous(r, ev, a) || read_in_read_only_view(r, ev, a))
 		return;
-	if (reads_in_flight(r, ev))
-		read_in_flight(r, ev, a);
-	else if (!ev->entry || ev->message->ts.writer == WIRE_READ_HELD ||
-		 value_lock_bits(ev->entry->flags, entry_value(ev->entry)) != 0 ||
-		 deadlines_passed(r, ev->entry) || !read_at_once(r, ev, ENTRY_TOMBSTONE, a))
+	if (!ev->entry || ev->message->ts.writer == WIRE_READ_HELD ||
+	    value_lock_bits(ev->entry->flags, entry_value(ev->entry)) != 0 ||
+	    deadlines_passed(r, ev->entry) || !read_at_once(r, ev, ENTRY_TOMBSTONE, a))
 		queue_get(r, ev, a);
 }
 

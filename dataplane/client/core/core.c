@@ -727,7 +727,7 @@ static uint32_t output_requests(struct client_core *c, struct server_session *ss
 						0 };
 		}
 		if (release_supports(ss->release, FEATURE_READS_PAST_LOCKS))
-			locked_reads_mark(&c->locked_reads, &m);
+			locked_reads_mark(&c->locked_reads, op->undecided, &m);
 		if (m.type == WIRE_GET && release_supports(ss->release, FEATURE_PREVIOUS_VALUES) &&
 		    locked_reads_accept_previous(c, op))
 			m.flags |= WIRE_PREVIOUS;
@@ -763,7 +763,7 @@ static struct server_session *next_session(struct client_core *c)
 	while ((ss = ready_take(c))) {
 		datagram_max_refuse(c, ss);
 		refuse_unknown(c, ss);
-		note_held(c, ss);	  /* others may have filled the window before its turn */
+		note_held(c, ss);	   /* others may have filled the window before its turn */
 		if (!session_wants(c, ss)) /* its operations may have ended meanwhile */
 			continue;
 		if (c->now_ns >= c->pacing.expiry_ns || !pacing_holds(c, ss))

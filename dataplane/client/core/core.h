@@ -120,6 +120,15 @@ struct client_many {
 /* A state machine that collects its own completions (owners.h). Each has one pool. */
 enum client_owner { CLIENT_OWNER_NONE, CLIENT_OWNER_LOG, CLIENT_OWNER_LEASE, CLIENT_OWNERS };
 
+/* What a GET does if its key is undecided (replication/core/undecided.h). */
+enum client_undecided {
+	UNDECIDED_WAIT,	  /* retries until its timeout, then ends like UNDECIDED_REPORT */
+	UNDECIDED_REPORT, /* ends as BUSY, with CLIENT_UNDECIDED as its number */
+	UNDECIDED_ACCEPT, /* returns the update in flight, and so is not linearizable */
+};
+
+#define CLIENT_UNDECIDED 1
+
 /* One operation. key and value are copied by submit. */
 struct client_op {
 	enum wire_type type; /* WIRE_GET .. WIRE_EDIT, or WIRE_UNLOCK */
@@ -141,6 +150,7 @@ struct client_op {
 	/* EDIT: guard, change, timing, number, deadline.due_ms; the rest is in the fields above. */
 	struct edit edit;
 	bool only_left;	     /* GET: no value is wanted, only the time left */
+	uint8_t undecided;   /* GET: enum client_undecided */
 	uint16_t shard;	     /* SCAN; 0 while client_core_shard_count is 0 */
 	uint8_t flags;	     /* SCAN: WIRE_COUNT, WIRE_SUMS */
 	uint64_t timeout_ns; /* 0: the default */
@@ -164,7 +174,7 @@ struct client_op {
 	 */
 	bool watch, poll;
 	uint8_t hold_ms; /* without `poll`: is added to each wait before the request is repeated */
-	uint8_t owner; /* enum client_owner */
+	uint8_t owner;	 /* enum client_owner */
 	/*
 	 * Makes a GET a multi-get of the keys in `value`, or receives the page of a SCAN with
 	 * WIRE_RANGE. The core owns it until the completion.

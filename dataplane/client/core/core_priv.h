@@ -75,23 +75,25 @@ struct op {
 	uint8_t status;
 	uint8_t durability;
 	uint8_t attempts;
-	uint8_t home;	 /* updates: server of the first attempt */
-	uint8_t retrier; /* with prior: the server asked to find out or do it */
-	uint8_t pauses;	 /* BUSY was said so often, and it waited */
-	bool any;	 /* any server will do */
-	bool to_leader;	 /* it started at its shard's leader */
+	uint8_t home;	   /* updates: server of the first attempt */
+	uint8_t retrier;   /* with prior: the server asked to find out or do it */
+	uint8_t pauses;	   /* BUSY was said so often, and it waited */
+	bool any;	   /* any server will do */
+	bool to_leader;	   /* it started at its shard's leader */
 	uint8_t spread_to; /* 1 + the server that CLIENT_SPREAD chose, or 0 */
-	bool told;	 /* at least one of `refused` said so */
-	bool rejected;	 /* one of them rejected the credential */
-	bool scattered;	 /* more than one server may have got the retry */
-	bool denied;	 /* the home says nothing happened, or nobody knows what did */
-	bool forgotten;	 /* the home has lost its session: it may know of it all the same */
-	bool spared;	 /* its time ran out while nobody looked, and it got more */
-	uint8_t flags;	 /* SCAN; WIRE_META: its value is a reference */
-	bool counts;	 /* its answer has a number */
-	bool only_left;	 /* client_op */
-	bool is_body;	 /* GET, DONE: the value is in `body` */
-	uint8_t *body;	 /* client_op */
+	bool told;	   /* at least one of `refused` said so */
+	bool rejected;	   /* one of them rejected the credential */
+	bool scattered;	   /* more than one server may have got the retry */
+	bool denied;	   /* the home says nothing happened, or nobody knows what did */
+	bool forgotten;	   /* the home has lost its session: it may know of it all the same */
+	bool spared;	   /* its time ran out while nobody looked, and it got more */
+	uint8_t flags;	   /* SCAN; WIRE_META: its value is a reference */
+	bool counts;	   /* its answer has a number */
+	bool only_left;	   /* client_op */
+	uint8_t undecided; /* client_op */
+	bool is_undecided; /* GET: so is the record of the transaction that has locked its key */
+	bool is_body;	   /* GET, DONE: the value is in `body` */
+	uint8_t *body;	   /* client_op */
 	uint32_t body_bytes;
 	uint8_t credit;	    /* pushed fragments that it accounts for (push.c) */
 	uint8_t lock_waits; /* times that its key was locked, up to a limit */
@@ -102,10 +104,10 @@ struct op {
 	uint8_t hold_ms;    /* client_op; 0 once a poll has been sent */
 	uint8_t merge;	    /* 1 + the merge whose response can complete it, or 0 */
 	uint8_t merge_slot;
-	bool was_sent;	    /* in a merge that has timed out, which has set silent_ns */
-	uint16_t key_hash;  /* if the core merges reads */
-	uint32_t consult;   /* GET: its serial while it is offered (locked_reads.h), or 0 */
-	uint64_t holder;    /* WIRE_READ_HELD: the transaction ID */
+	bool was_sent;		  /* in a merge that has timed out, which has set silent_ns */
+	uint16_t key_hash;	  /* if the core merges reads */
+	uint32_t consult;	  /* GET: its serial while it is offered (locked_reads.h), or 0 */
+	uint64_t holder;	  /* WIRE_READ_HELD: the transaction ID */
 	struct client_many *many; /* client_op */
 };
 
@@ -162,13 +164,13 @@ struct shard {
 	uint64_t id_next; /* next request id, from 1 */
 	uint64_t id_low;  /* lowest open request id; id_next when none is open */
 	uint64_t spare_next;
-	uint32_t reads;	 /* in flight, at most `window` */
-	uint32_t updates; /* likewise */
-	bool is_draining; /* see shard_check_window */
-	uint32_t window; /* window_max, or less on a congested path */
-	uint32_t window_max; /* the smallest that a server has announced */
-	bool held;	 /* some session waits for the window */
-	uint8_t turn;	 /* the server whose session is told first when it opens */
+	uint32_t reads;	       /* in flight, at most `window` */
+	uint32_t updates;      /* likewise */
+	bool is_draining;      /* see shard_check_window */
+	uint32_t window;       /* window_max, or less on a congested path */
+	uint32_t window_max;   /* the smallest that a server has announced */
+	bool held;	       /* some session waits for the window */
+	uint8_t turn;	       /* the server whose session is told first when it opens */
 	uint16_t term;	       /* the low bits of the Raft term that a node named last */
 	uint8_t leader_hint;   /* 1 + the Raft leader that a node named last, or 0 */
 	uint8_t leader_server; /* where that node was found last */
@@ -241,7 +243,7 @@ struct client_core {
 	uint16_t answered;		  /* bitmap of servers of which that is known */
 	uint16_t hinted;		  /* see client_core_hint */
 	uint64_t hinted_cluster;
-	uint32_t origin;		  /* of its data (wire_origin); 0: nobody has told */
+	uint32_t origin;     /* of its data (wire_origin); 0: nobody has told */
 	uint16_t heirs;	     /* bitmap of those whose cluster goes on with this one's data */
 	bool restores;	     /* it is let into a cluster that lacks its data still */
 	bool unrestored;     /* the cluster was closed when the last session opened */
@@ -259,17 +261,17 @@ struct client_core {
 	struct op_list done;
 	struct op_list txn_done, watch_done, owner_done[CLIENT_OWNERS];
 	uint64_t owner_due_ns[CLIENT_OWNERS]; /* when each must run next, or 0 */
-	uint64_t watch_due_ns; /* when watch_client_poll must run next, or 0 */
-	uint32_t clusters; /* counts the moves to a recovered cluster */
+	uint64_t watch_due_ns;		      /* when watch_client_poll must run next, or 0 */
+	uint32_t clusters;		      /* counts the moves to a recovered cluster */
 	uint32_t server_changes; /* counts accepted sessions and changes of a Raft term */
-	uint32_t identity; /* counts the calls of client_core_reset_identity */
+	uint32_t identity;	 /* counts the calls of client_core_reset_identity */
 	struct op_list queued;
 	struct op *ops;
 	struct server_session *sessions;
 	struct shard *shards;
 	uint8_t *blobs; /* key, value of each operation; once DONE: the value read */
 	struct datagram_max datagram_max[CLIENT_SERVERS_MAX];
-	uint16_t size_probes_due; /* bitmap of servers; the bundler sends the probes */
+	uint16_t size_probes_due;	 /* bitmap of servers; the bundler sends the probes */
 	struct wheel wheel;		 /* timers: operations, sessions, merges */
 	uint32_t wants_head, wants_tail; /* free running */
 	struct body_want wants[BODY_WANTS];

@@ -302,10 +302,19 @@ static void delv_result(const struct op *op, const struct wire_header *h, struct
 	}
 }
 
+static void on_undecided(struct client_core *c, struct server_session *ss, struct op *op,
+			 struct wire_message *m)
+{
+	m->ts = (struct op_ts) { 0, 0 };
+	if (op->undecided != UNDECIDED_WAIT || !retry_locked(c, op))
+		result_take(c, op, m, CLIENT_UNDECIDED, session_index(c, ss));
+}
+
 /* Unlike other BUSY responses, a refusal by a lock is the outcome of executing the request. */
 static void on_locked(struct client_core *c, struct server_session *ss, struct op *op,
 		      struct wire_message *m)
 {
+	const bool reports_now = op->is_undecided && op->undecided == UNDECIDED_REPORT;
 	enum status status = STATUS_CONFLICT;
 
 	if (!retry_result(c, op, ss->server, &status))
@@ -313,8 +322,9 @@ static void on_locked(struct client_core *c, struct server_session *ss, struct o
 	m->ts = (struct op_ts) { 0, 0 };
 	if (status == STATUS_UNKNOWN)
 		op_give_up(c, op);
-	else if (op->txn || !retry_locked(c, op))
-		result_take(c, op, m, 0, session_index(c, ss));
+	else if (op->txn || reports_now || !retry_locked(c, op))
+		result_take(c, op, m, op->is_undecided ? CLIENT_UNDECIDED : 0,
+			    session_index(c, ss));
 	else if (op->type == WIRE_GET && release_supports(ss->release, FEATURE_READS_PAST_LOCKS))
 		locked_reads_offer(c, op);
 }
@@ -370,6 +380,10 @@ static void on_result(struct client_core *c, struct server_session *ss, const st
 		merge_note_value(c, m->value_bytes);
 	if (status == STATUS_BUSY && m->ts.version != 0) {
 		on_locked(c, ss, op, m);
+		return;
+	}
+	if (status == STATUS_BUSY && op->type == WIRE_GET && m->ts.writer == WIRE_BUSY_UNDECIDED) {
+		on_undecided(c, ss, op, m);
 		return;
 	}
 	if (status == STATUS_DENIED && c->secure)

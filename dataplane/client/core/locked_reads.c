@@ -71,6 +71,9 @@ bool locked_reads_take(struct client_core *c, struct locked_read *ret, struct cl
 					       .key = op_blob(c, op),
 					       .key_bytes = op->key_bytes,
 					       .only_left = op->only_left,
+					       .undecided = op->undecided == UNDECIDED_ACCEPT
+								    ? UNDECIDED_ACCEPT
+								    : UNDECIDED_REPORT,
 					       .body_bytes = op->body_bytes,
 					       .timeout_ns = op->deadline_ns - c->now_ns,
 					       .watch = must_wait(c, op) };
@@ -84,8 +87,10 @@ void locked_reads_end(struct client_core *c, struct locked_read read,
 {
 	struct op *op = open_op(c, read);
 
-	if (op && result->status == STATUS_BUSY)
+	if (op && result->status == STATUS_BUSY) {
 		op->consult = 0;
+		op->is_undecided = result->number == CLIENT_UNDECIDED;
+	}
 	if (!op || (result->status != STATUS_OK && result->status != STATUS_NOT_FOUND &&
 		    result->status != STATUS_TOO_LARGE))
 		return;

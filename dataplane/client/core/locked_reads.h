@@ -40,13 +40,16 @@ static inline bool locked_reads_are_offered(const struct locked_reads *reads)
 }
 
 /* For the core: adds this client's abilities to a request for a node of release 0.3.0 or later. */
-static inline void locked_reads_mark(const struct locked_reads *reads, struct wire_message *m)
+static inline void locked_reads_mark(const struct locked_reads *reads,
+				     enum client_undecided undecided, struct wire_message *m)
 {
 	if (m->type == WIRE_SCAN && reads->for_backup)
 		m->flags |= WIRE_HIDDEN;
-	else if (m->type == WIRE_GET && reads->for_backup)
+	if (m->type != WIRE_GET)
+		return;
+	if (reads->for_backup || undecided == UNDECIDED_ACCEPT)
 		m->flags |= WIRE_LATEST;
-	else if (m->type == WIRE_GET && reads->consults && m->ts.writer <= WIRE_READ_SNAPSHOT)
+	if (!reads->for_backup && reads->consults && m->ts.writer <= WIRE_READ_SNAPSHOT)
 		m->ts.writer |= WIRE_READ_CONSULTS;
 }
 

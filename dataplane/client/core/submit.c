@@ -94,6 +94,7 @@ static void op_begin(struct op *op, const struct client_op *submitted)
 	op->counts = submitted->type == WIRE_INCR ||
 		     (submitted->type == WIRE_EDIT && edit_counts(&submitted->edit));
 	op->only_left = submitted->only_left;
+	op->undecided = submitted->undecided;
 	op->home = op->retrier = SERVER_NONE;
 	op->any = submitted->any;
 	op->flags = submitted->type == WIRE_SCAN ? submitted->flags : 0;

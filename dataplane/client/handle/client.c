@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* libcairn: the client core (core.h) behind one UDP socket (datagrams.c). */
-#include "dataplane/client/core/pacing.h"
-#include "dataplane/client/core/log/clog.h"
 #include "dataplane/client/core/lease/lease.h"
+#include "dataplane/client/core/log/clog.h"
+#include "dataplane/client/core/pacing.h"
 #include "dataplane/client/handle/client_priv.h"
 #include "dataplane/client/handle/direct.h"
 #include "dataplane/client/handle/local_limit.h"
@@ -30,6 +30,7 @@ _Static_assert((int)CAIRN_NOT_FOUND == STATUS_NOT_FOUND, "same numbers");
 _Static_assert((int)CAIRN_CONFLICT == STATUS_CONFLICT, "same numbers");
 _Static_assert((int)CAIRN_BUSY == STATUS_BUSY, "same numbers");
 _Static_assert((int)CAIRN_NO_SPACE == STATUS_NO_SPACE, "same numbers");
+_Static_assert(CAIRN_UNDECIDED == CLIENT_UNDECIDED, "same numbers");
 _Static_assert((int)CAIRN_NOT_SERVING == STATUS_NOT_SERVING, "same numbers");
 _Static_assert((int)CAIRN_TOO_LARGE == STATUS_TOO_LARGE, "same numbers");
 _Static_assert((int)CAIRN_DENIED == STATUS_DENIED, "same numbers");
@@ -511,10 +512,12 @@ static enum cairn_status submit(struct cairn *c, const struct cairn_op *op, void
 	out->body_bytes = (uint32_t)(large ? op->value.bytes : min_u64(bytes, BODY_BYTES_MAX));
 	out->compare = op->compare.data;
 	out->compare_bytes = (uint32_t)compared(op);
-	out->expected = (struct op_ts) { op->expected.number,
-			      writer_make((uint8_t)op->expected.node, op->expected.incarnation) };
+	out->expected =
+		(struct op_ts) { op->expected.number, writer_make((uint8_t)op->expected.node,
+								  op->expected.incarnation) };
 	out->delta = op->delta;
 	out->only_left = op->kind == CAIRN_TTL;
+	out->undecided = c->undecided;
 	out->timeout_ns = op->timeout_ns;
 	if (op->kind == CAIRN_EDIT)
 		out->edit = edit_of_op(op);

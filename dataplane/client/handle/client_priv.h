@@ -97,6 +97,7 @@ struct cairn {
 	struct lease_client *leases;  /* NULL until the first call that needs it */
 	struct clog_client *logs;     /* NULL until the first log */
 	uint64_t timeout_ns;
+	uint8_t undecided;	 /* see direct_on_undecided */
 	bool reports_marks;	 /* see direct_report_marks */
 	bool short_timeouts;	 /* response timeouts are only a few kernel ticks long */
 	uint64_t mtu_checked_ns; /* time of the last MTU check */

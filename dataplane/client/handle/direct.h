@@ -64,6 +64,17 @@ uint64_t direct_routed(const struct cairn *c, enum txn_reason reason);
 /* Makes all reads suitable for a backup (locked_reads.h). They are then not linearizable. */
 void direct_for_backup(struct cairn *c);
 
+/* Sets how later GET and TTL operations treat an undecided key. Returns the previous mode. */
+enum client_undecided direct_on_undecided(struct cairn *c, enum client_undecided mode);
+
+static inline bool direct_is_undecided(const struct cairn_result *r)
+{
+	return r->status == CAIRN_BUSY && r->number == CAIRN_UNDECIDED;
+}
+
+/* Returns whether cairn_scan_next has just failed at an undecided key, and sets *ret_key if so. */
+bool direct_scan_undecided(const struct cairn_scan *scan, struct cairn_bytes *ret_key);
+
 /* Makes GET and TTL report an attached key's mark (lease_record.h) as its TTL, instead of 0. */
 void direct_report_marks(struct cairn *c, bool enabled);
 

@@ -141,6 +141,7 @@ enum cairn_status direct_lock_list(struct cairn *c, struct cairn_bytes prefix,
 				   direct_lock_visit *visit, void *context)
 {
 	struct lister *l = calloc(1, sizeof(*l));
+	enum client_undecided before;
 	enum cairn_status status;
 
 	must(prefix.bytes <= CAIRN_LOCK_NAME_BYTES_MAX);
@@ -149,11 +150,13 @@ enum cairn_status direct_lock_list(struct cairn *c, struct cairn_bytes prefix,
 	l->c = c;
 	l->visit = visit;
 	l->context = context;
+	before = direct_on_undecided(c, UNDECIDED_ACCEPT); /* like the listing of the queues */
 	status = find_queues(l, prefix);
 	for (size_t i = 0; status == CAIRN_OK && i < l->key_count; i++)
 		if (i == 0 ||
 		    compare_keys(&l->keys[i - 1], &l->keys[i]) != 0) /* scans repeat keys */
 			status = visit_lock(l, &l->keys[i]);
+	direct_on_undecided(c, before);
 	lease_queue_cleanup(&l->queue.task);
 	free(l->keys);
 	free(l);

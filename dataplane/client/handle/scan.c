@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "dataplane/client/handle/direct.h"
 #include "dataplane/client/handle/scan_priv.h"
 #include "replication/core/crc.h"
 
@@ -150,6 +151,12 @@ static bool needs_read(const struct cairn_scan *s, uint32_t i)
 	return ((s->values && !s->item[i].value) || s->item[i].unsure) && !s->read[i];
 }
 
+/* Its reads treat an update in flight as the nodes did when they listed the keys. */
+static enum client_undecided read_mode(const struct cairn_scan *s)
+{
+	return s->ordered && !s->rest.latest ? UNDECIDED_REPORT : UNDECIDED_ACCEPT;
+}
+
 /* Reads the next key, and as many following keys as there are free operation slots. */
 static void read_ahead(struct cairn_scan *s)
 {
@@ -159,6 +166,7 @@ static void read_ahead(struct cairn_scan *s)
 		struct client_op op = { .type = WIRE_GET,
 					.server = s->server,
 					.any = true,
+					.undecided = read_mode(s),
 					.key = s->item[i].key,
 					.key_bytes = s->item[i].key_bytes };
 
@@ -182,13 +190,16 @@ static void read_large(struct cairn_scan *s)
 	while (r->status == CAIRN_TOO_LARGE && r->number > 0 && client_has_slot(s->c)) {
 		size_t bytes = (size_t)r->number;
 		uint8_t *large = bytes > s->large_bytes ? realloc(s->large, bytes) : s->large;
+		enum client_undecided before;
 
 		if (!large)
 			return;
 		s->large = large;
 		s->large_bytes = max_u64(s->large_bytes, bytes);
+		before = direct_on_undecided(s->c, read_mode(s));
 		cairn_read(s->c, (struct cairn_bytes) { item->key, item->key_bytes }, large,
 			   s->large_bytes, r);
+		direct_on_undecided(s->c, before);
 	}
 }
 
@@ -206,6 +217,7 @@ static bool yield_key(struct cairn_scan *s, enum cairn_status *ret_status)
 		value = s->large;
 	*ret_status = read && r->status != CAIRN_NOT_FOUND ? r->status : CAIRN_OK;
 	if (*ret_status != CAIRN_OK) {
+		s->is_undecided = direct_is_undecided(r);
 		s->read[s->next] = false; /* retry the read */
 		return false;
 	}
@@ -237,15 +249,41 @@ static bool must_scan(const struct cairn_scan *s, enum cairn_status status, uint
 	       (status == CAIRN_BUSY && client_clock_ns() - start_ns >= s->c->timeout_ns / 2);
 }
 
+static void omit_key(struct cairn_scan *s)
+{
+	s->is_incomplete = true;
+	s->next++;
+	s->left--;
+}
+
+bool direct_scan_undecided(const struct cairn_scan *s, struct cairn_bytes *ret_key)
+{
+	if (s->is_undecided)
+		*ret_key =
+			(struct cairn_bytes) { s->item[s->next].key, s->item[s->next].key_bytes };
+	return s->is_undecided;
+}
+
+/* A failover is normally shorter than the timeout. Only the first undecided key is awaited. */
+static bool should_retry(const struct cairn_scan *s, enum cairn_status status, uint64_t start_ns)
+{
+	if (s->is_undecided && s->is_incomplete)
+		return false;
+	return (status == CAIRN_NOT_SERVING || status == CAIRN_BUSY) &&
+	       client_clock_ns() - start_ns < s->c->timeout_ns;
+}
+
 enum cairn_status cairn_scan_next(struct cairn_scan *s, const struct cairn_found **ret_found)
 {
 	uint64_t start_ns = client_clock_ns();
+	bool is_reported = s->is_undecided; /* the caller knows that the next key is undecided */
 
 	for (;;) {
 		enum cairn_status status = CAIRN_OK;
 
+		s->is_undecided = false;
 		if (s->left == 0 || (s->next == s->count && s->scan.ended))
-			return CAIRN_NOT_FOUND;
+			return s->is_incomplete ? CAIRN_CONFLICT : CAIRN_NOT_FOUND;
 		/* The cluster has been replaced, which invalidates the cursor. */
 		if (s->cluster != 0 && s->cluster != client_core_cluster(s->c->core))
 			return CAIRN_CONFLICT;
@@ -255,6 +293,11 @@ enum cairn_status cairn_scan_next(struct cairn_scan *s, const struct cairn_found
 				*ret_found = &s->found;
 				return CAIRN_OK;
 			}
+			if (is_reported && s->is_undecided) {
+				omit_key(s);
+				status = CAIRN_OK;
+			}
+			is_reported = false;
 		} else if (!client_has_slot(s->c)) {
 			return CAIRN_BUSY;
 		} else if (s->next < s->count) {
@@ -269,9 +312,7 @@ enum cairn_status cairn_scan_next(struct cairn_scan *s, const struct cairn_found
 			start_ns = client_clock_ns();
 			continue;
 		}
-		/* Keep retrying, since a failover is normally shorter than the timeout. */
-		if ((status != CAIRN_NOT_SERVING && status != CAIRN_BUSY) ||
-		    client_clock_ns() - start_ns >= s->c->timeout_ns)
+		if (!should_retry(s, status, start_ns))
 			return status;
 		client_rest(s->c, RETRY_NS);
 	}

@@ -27,6 +27,8 @@ struct cairn_scan {
 	size_t large_bytes;
 
 	bool ordered;
+	bool is_undecided;	   /* the last call failed because the next key is undecided */
+	bool is_incomplete;	   /* such a key has been omitted */
 	bool may_scan;		   /* direct_listing_open */
 	uint64_t left;		   /* of the limit */
 	struct range rest;	   /* the keys that the range has not passed to `item` */

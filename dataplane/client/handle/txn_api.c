@@ -66,6 +66,14 @@ void direct_for_backup(struct cairn *c)
 	locked_reads_of(c->core)->for_backup = true;
 }
 
+enum client_undecided direct_on_undecided(struct cairn *c, enum client_undecided mode)
+{
+	const enum client_undecided before = (enum client_undecided)c->undecided;
+
+	c->undecided = (uint8_t)mode;
+	return before;
+}
+
 void direct_prefer(struct cairn *c, uint32_t server)
 {
 	c->current = server;

@@ -76,6 +76,7 @@ extern "C" {
 #define CAIRN_LARGE_BYTES_MAX	1048576u /* largest value; less with a small store or log */
 #define CAIRN_COMPARE_BYTES_MAX 824u
 #define CAIRN_EDIT_BYTES_MAX	1328u /* see cairn_edit */
+#define CAIRN_UNDECIDED		1     /* see cairn_result.number */
 #define CAIRN_AT_END		UINT32_MAX
 #define CAIRN_TIME_MAX		8000000000000000000ull /* about 250 years */
 #define CAIRN_SERVERS_MAX	7u
@@ -99,7 +100,7 @@ enum cairn_status {
 	CAIRN_NOT_FOUND = 1, /* get, del: no such key; the version is that of its deletion */
 	/* cas, cas_value, del_version, edit: the condition failed; see result.version */
 	CAIRN_CONFLICT = 2,
-	CAIRN_BUSY = 3,	       /* overloaded, or the key stayed locked; retry later */
+	CAIRN_BUSY = 3,	       /* overloaded, or the key stayed locked or undecided */
 	CAIRN_NO_SPACE = 4,    /* a node's store or log is nearly full; delete keys or grow it */
 	CAIRN_NOT_SERVING = 5, /* no node responded in time or was able to serve the request */
 	/* exceeds a size limit or the path MTU; for get, see cairn_read */
@@ -221,6 +222,8 @@ struct cairn_result {
 	/*
 	 * INCR and CHANGE_ADD: the sum. CHANGE_SPLICE: the new length. GET and TTL: the remaining
 	 * TTL, or 0 if there is none. A GET that fails with TOO_LARGE: the length of the value.
+	 * A GET or TTL that fails with BUSY: CAIRN_UNDECIDED if the cluster is read-only and cannot
+	 * finish an update of this key, and otherwise 0.
 	 */
 	int64_t number;
 	uint32_t value_bytes; /* GET; the value is not NUL-terminated */

@@ -25,7 +25,7 @@ extern "C" {
  * Every key that exists for the whole duration of a scan is returned at least once. Keys created or
  * deleted meanwhile may or may not be returned. Keys are unordered and may repeat, mainly after a
  * node failure. A scan blocks no writes and is not a snapshot: each value is current when it is
- * read.
+ * read. In a read-only cluster, a scan includes the writes that were left in flight.
  */
 struct cairn_scan;
 
@@ -100,6 +100,11 @@ struct cairn_range_options {
  * Use cairn_scan_next and cairn_scan_close on the result. A range has no cairn_scan_place, which
  * writes an empty text. It fails with CAIRN_OLD_RELEASE if all reachable nodes are older than
  * 0.5.0, and with CAIRN_BUSY if they are still indexing their keys after the handle's timeout.
+ *
+ * A range returns only committed writes. At a key that is undecided in a read-only cluster, it
+ * fails once with CAIRN_BUSY. If the key is still undecided, the next call omits it and continues.
+ * Such a key counts towards the limit, and the range ends with CAIRN_CONFLICT instead of
+ * CAIRN_NOT_FOUND, because it is incomplete.
  */
 int cairn_range_open(struct cairn *c, const struct cairn_range_options *options,
 		     struct cairn_scan **ret);

@@ -5,6 +5,7 @@
 #include <time.h>
 
 #include "dataplane/client/core/log/clog_format.h"
+#include "dataplane/client/handle/direct.h"
 #include "mgmt/cli/ask.h"
 #include "mgmt/kv/kv_pipe.h"
 #include "mgmt/kv/kv_signal.h"
@@ -171,7 +172,12 @@ void manager_print_problems(const struct manager *m, const char *name)
 
 static int connect_once(struct manager *m)
 {
-	return m->target.client ? CTL_EXIT_OK : kv_connect(m->call, OPERATIONS_MAX, &m->target);
+	int rc = m->target.client ? CTL_EXIT_OK : kv_connect(m->call, OPERATIONS_MAX, &m->target);
+
+	/* A read-only cluster usually has an owner's heartbeat in flight, and accepts no change. */
+	if (rc == CTL_EXIT_OK)
+		direct_on_undecided(m->target.client, UNDECIDED_ACCEPT);
+	return rc;
 }
 
 int manager_read_catalog(struct manager *m)

@@ -7,6 +7,7 @@
 #include "mgmt/cairnd/api/api_capacity.h"
 #include "mgmt/cairnd/api/api_hosted.h"
 #include "mgmt/cairnd/api/api_ports.h"
+#include "mgmt/cairnd/api/api_undecided.h"
 #include "mgmt/cairnd/node/config_machine.h"
 #include "mgmt/cairnd/node/driver_args.h"
 #include "mgmt/cairnd/node/followed.h"
@@ -386,6 +387,7 @@ static void warn_node(const struct api_view *view, const struct totals *t, json_
 		     totals_copying(r));
 	api_capacity_warnings(view, list);
 	warn_watches(view, t, list);
+	api_undecided_warn(t, list);
 	if (totals_polling(r) && !r->memory_huge && !config_is_udp(view->config) &&
 	    view->config->memory_hugepages == CONFIG_HUGEPAGES_AUTO)
 		warn_pages(view->config, list);

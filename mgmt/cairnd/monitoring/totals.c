@@ -22,6 +22,7 @@ static void add_extra(struct worker_extra *sum, const struct worker_extra *e)
 	ADD(leases)
 	ADD(leases_expired)
 	ADD(leases_revoked)
+	ADD(undecided_keys)
 	sum->watch_refused_ns = max_u64(sum->watch_refused_ns, e->watch_refused_ns);
 	loop_merge(&sum->loop, &e->loop);
 	ADD(auth.handshakes)

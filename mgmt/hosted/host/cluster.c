@@ -21,6 +21,8 @@ static void take_catalog(struct host *h, struct cluster_request *r,
 	const struct hosted_definition *old = &h->definition;
 
 	(void)r;
+	if (direct_is_undecided(result)) /* the cluster responds, and the old definition applies */
+		h->cluster.contact_ns = h->now_ns;
 	if (result->status != CAIRN_OK && result->status != CAIRN_NOT_FOUND)
 		return;
 	h->cluster.contact_ns = h->now_ns;
@@ -83,6 +85,7 @@ int cluster_start(struct host *h, struct problem *p)
 	c->users_value = buffer_alloc(NULL, CAIRN_LARGE_BYTES_MAX);
 	if (open_handle(h, &c->log, p) < 0 || open_handle(h, &c->keys, p) < 0)
 		return -EINVAL;
+	direct_on_undecided(c->keys.cairn, UNDECIDED_REPORT); /* each key is polled anyway */
 	return local_node_init(&c->node, h->config, p);
 }
 

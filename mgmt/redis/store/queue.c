@@ -114,13 +114,8 @@ static void pause_over(struct alarm *t)
 	wait_in(q, &q->all->ready);
 }
 
-static struct queue *queue_of(struct queues *all, struct text name)
+static struct queue *create(struct queues *all, struct text name, uint64_t hash)
 {
-	uint64_t hash;
-	struct table_entry *e = table_find(&all->by_name, name, &hash);
-
-	if (e)
-		return CONTAINER(e, struct queue, entry);
 	struct queue *q = pool_take(&all->pool, sizeof(*q) + name.bytes);
 
 	*q = (struct queue) { .entry = { NULL, { q->name, name.bytes }, hash }, .all = all };
@@ -133,10 +128,16 @@ static struct queue *queue_of(struct queues *all, struct text name)
 	return q;
 }
 
-static void add(struct queues *all, struct text name, struct job *j)
+static struct queue *queue_of(struct queues *all, struct text name)
 {
-	struct queue *q = queue_of(all, name);
+	uint64_t hash;
+	struct table_entry *e = table_find(&all->by_name, name, &hash);
 
+	return e ? CONTAINER(e, struct queue, entry) : create(all, name, hash);
+}
+
+static void add(struct queue *q, struct job *j)
+{
 	j->wrote = false;
 	j->version = (struct cairn_version) { 0 };
 	j->next = NULL;
@@ -150,23 +151,33 @@ void queue_add(struct queues *all, struct key key, struct job *j)
 	uint8_t buf[LAYOUT_NAME_BYTES];
 
 	j->key = key.text;
-	add(all, layout_name(key, buf), j);
+	add(queue_of(all, layout_name(key, buf)), j);
 }
 
 void queue_add_named(struct queues *all, struct text name, struct job *j)
 {
 	j->key = (struct text) { NULL, 0 };
-	add(all, name, j);
+	add(queue_of(all, name), j);
+}
+
+static void add_urgent(struct queue *q, struct job *j)
+{
+	q->waiter.is_urgent = true;
+	if (!list_is_empty(&q->link))
+		list_add(&q->all->urgent, &q->link);
+	j->key = (struct text) { NULL, 0 };
+	add(q, j);
 }
 
 void queue_add_urgent(struct queues *all, struct text name, struct job *j)
 {
-	struct queue *q = queue_of(all, name);
+	add_urgent(queue_of(all, name), j);
+}
 
-	q->waiter.is_urgent = true;
-	if (!list_is_empty(&q->link))
-		list_add(&all->urgent, &q->link);
-	queue_add_named(all, name, j);
+/* The inverted hash keeps other jobs from finding this queue. */
+void queue_add_overtaking(struct queues *all, struct text name, struct job *j)
+{
+	add_urgent(create(all, name, ~text_hash(name, all->by_name.seed)), j);
 }
 
 /* Remove the first job. Completing it may add jobs, even to this queue. */
@@ -406,6 +417,8 @@ static void read_done(struct backend_waiter *w, const struct cairn_result *resul
 		q->buf_bytes = min_u64(max_u64((uint64_t)result->number, 2 * q->buf_bytes + 1),
 				       ITEM_BYTES_MAX);
 		read_item(q, ITEM_VALUE);
+	} else if (result->status == CAIRN_BUSY && result->number == CAIRN_UNDECIDED) {
+		give_up(q, OUTCOME_BUSY); /* unlike an outage, this fails no other key's jobs */
 	} else {
 		failed(q, result->status);
 	}
@@ -432,6 +445,11 @@ static void read_item(struct queue *q, enum item_knowledge wanted)
 			return;
 		q->buf = take_buffer(q->all, q->buf_bytes);
 	}
+	if (q->first->is_listing)
+		q->taken = 1; /* no other job may see its result */
+	/* The gateway must work while one of its own keys is undecided. No write can succeed then.
+	 */
+	q->waiter.accepts_undecided = q->waiter.is_urgent || q->first->is_listing;
 	q->all->count.reads++;
 	submit(q, &op, read_done);
 }

@@ -46,7 +46,9 @@ struct job {
 	bool may_write;	    /* a hint that saves a read of a contended key */
 	bool needs_version; /* run only on an unmodified item */
 	bool is_periodic;   /* a read of the gateway's own, whose timeout fails no other job */
-	bool adds;	    /* equivalent to INCRBY delta, which needs no read */
+	bool is_listing; /* like a scan, it may see an update that a read-only cluster cannot finish
+			  */
+	bool adds;	 /* equivalent to INCRBY delta, which needs no read */
 	int64_t delta;
 	/* May be NULL. The first run of a job that only deletes assumes it, and needs no read. */
 	const struct cairn_version *likely_version;
@@ -101,6 +103,9 @@ void queue_add_named(struct queues *all, struct text name, struct job *j);
  * BACKEND_URGENT_MAX keys may be used this way.
  */
 void queue_add_urgent(struct queues *all, struct text name, struct job *j);
+
+/* Like queue_add_urgent(), for a read that must not wait for the key's other jobs. */
+void queue_add_overtaking(struct queues *all, struct text name, struct job *j);
 
 struct queue_hold {
 	void (*held)(struct queue_hold *hold);

@@ -110,7 +110,7 @@ enum __attribute__((packed)) wire_type {
 	 * the equivalent EDIT, it can carry a key and a value that both have the maximum size.
 	 */
 	WIRE_UNLOCK = 28,
-	WIRE_VERIFY = 29, /* between nodes: replica verification (docs/design/verification.md) */
+	WIRE_VERIFY = 29,  /* between nodes: replica verification (docs/design/verification.md) */
 	WIRE_CHANGES = 30, /* polls for changed keys (changes.h) */
 	WIRE_PAUSE = 31,   /* between nodes: passes on CHANGES_PAUSE */
 	/* node to client */
@@ -205,7 +205,7 @@ enum wire_walk {
  * u8 the sender's release, 27 bytes that no release reads, u8 whom it hears (engine raft; else
  * zero), and the three bytes below.
  */
-#define WIRE_HELLO_BYTES 48u
+#define WIRE_HELLO_BYTES   48u
 #define WIRE_HELLO_RELEASE 16u /* only with WIRE_KNOWS_RELEASE */
 #define WIRE_HELLO_VALUES  45u /* log2 of the largest value that the sender accepts */
 #define WIRE_HELLO_KNOWS   46u /* WIRE_KNOWS_* */
@@ -280,9 +280,11 @@ _Static_assert(NODES_MAX < 8, "the top bit is no node's");
 #define WIRE_COPIED_COMPLETE 0x01u /* Hermes: the donor never dropped a session */
 #define WIRE_COPIED_BLIND    0x02u /* Hermes: it has an update whose client nobody knew */
 #define WIRE_COPIED_WHOLE    0x04u /* raft: what the joiner holds is of no use: all comes anew */
-#define WIRE_COPIED_CLIENTS  0x08u /* the donor is serving clients, so the joiner should back off */
-#define WIRE_COPIED_SLOTS    0xffffff00u /* in the u32 at FLAGS: the store's size; 0: unknown */
-#define WIRE_POSITION_END    UINT16_MAX /* progress through those slots, once it is complete */
+#define WIRE_COPIED_CLIENTS                                                  \
+	0x08u /* the donor is serving clients, so the joiner should back off \
+	       */
+#define WIRE_COPIED_SLOTS 0xffffff00u /* in the u32 at FLAGS: the store's size; 0: unknown */
+#define WIRE_POSITION_END UINT16_MAX  /* progress through those slots, once it is complete */
 
 /*
  * The value begins with metadata (value_meta.h): INV, COPY, PUT, CAS, RESULT; CASV, EDIT: the new
@@ -310,6 +312,8 @@ _Static_assert(NODES_MAX < 8, "the top bit is no node's");
 #define WIRE_SURE 0x10u
 /* GET: in a read-only view, return an update in flight instead of waiting for its outcome. */
 #define WIRE_LATEST 0x01u
+/* The writer in a BUSY response with version 0, if the GET would have needed WIRE_LATEST. */
+#define WIRE_BUSY_UNDECIDED 1u
 /* GET: the node need not wait for an update in flight that cannot have committed yet. */
 #define WIRE_PREVIOUS 0x02u
 /* SCAN: numbers are wanted, and only those keys that a GET has to settle. */

@@ -488,14 +488,28 @@ static void assert_value(const char *key, const char *value)
 	assert_memory_equal(result.value, value, strlen(value));
 }
 
-/* Locks the keys "a" and "b", of which only "a" exists. A commit writes "new" to both. */
-static void abandon(bool commits)
+/* Commits the transaction of abandon(), which writes "new" to both keys. */
+static enum status commit_abandoned(void)
 {
 	static const uint8_t record[] = { 1, 0, 2,   0,	  TXN_PUT, EDIT_CLEAR, 1,	0,	 3,
 					  0, 0, 0,   0,	  0,	   0,	       0,	0,	 0,
 					  0, 0, 'a', 'n', 'e',	   'w',	       TXN_PUT, EDIT_IN, 1,
 					  0, 3, 0,   0,	  0,	   99,	       0,	0,	 0,
 					  0, 0, 0,   0,	  'b',	   'n',	       'e',	'w' };
+	const struct client_op op = { WIRE_EDIT, .value = record, .value_bytes = sizeof(record),
+				      .edit = { .guard = EDIT_IF_PENDING,
+						.change = EDIT_RECORD,
+						.timing = EDIT_CLEAR,
+						.number = HOLDER } };
+	uint8_t name[LOCK_RECORD_KEY_BYTES];
+
+	lock_record_key(name, HOLDER, LOCK_RECORD_MAIN);
+	return request(op, name, sizeof(name));
+}
+
+/* Locks the keys "a" and "b", of which only "a" exists. */
+static void abandon(bool commits)
+{
 	struct client_op op = { WIRE_EDIT, .edit = { .change = EDIT_LOCK_WRITE,
 						     .timing = EDIT_CLEAR,
 						     .number = HOLDER } };
@@ -510,12 +524,8 @@ static void abandon(bool commits)
 	assert_int_equal(request(op, name, sizeof(name)), STATUS_OK);
 	assert_int_equal(request(op, "a", 1), STATUS_OK);
 	assert_int_equal(request(op, "b", 1), STATUS_OK);
-	op.edit.guard = EDIT_IF_PENDING;
-	op.edit.change = EDIT_RECORD;
-	op.value = record;
-	op.value_bytes = sizeof(record);
 	if (commits)
-		assert_int_equal(request(op, name, sizeof(name)), STATUS_OK);
+		assert_int_equal(commit_abandoned(), STATUS_OK);
 }
 
 static void make_read_only(void)
@@ -636,9 +646,60 @@ static void only_backups_read_undecided_writes(void **state)
 	rig_stop(2);
 	assert_int_equal(put("c", "new"), STATUS_UNKNOWN);
 	make_read_only();
-	assert_int_equal(get("c"), STATUS_NOT_SERVING);
+	assert_int_equal(get("c"), STATUS_BUSY);
+	assert_int_equal(result.number, CLIENT_UNDECIDED);
 	locked_reads_of(core)->for_backup = true;
 	assert_value("c", "new");
+	end_with_locks();
+}
+
+static enum status get_undecided(const char *key, enum client_undecided mode)
+{
+	return request((struct client_op) { WIRE_GET, .undecided = (uint8_t)mode }, key,
+		       (uint32_t)strlen(key));
+}
+
+/* Reads of an undecided key must not use up the operations that reads of other keys need. */
+static void undecided_key_affects_no_other(void **state)
+{
+	uint64_t began_ns;
+
+	(void)state;
+	rig_engine = ENGINE_HERMES;
+	abandon(false);
+	rig_stop(2);
+	assert_int_equal(put("c", "new"), STATUS_UNKNOWN);
+	make_read_only();
+	for (uint32_t i = 0; i <= rig.node[0].config.ops_max; i++) {
+		began_ns = rig.now_ns;
+		assert_int_equal(get_undecided("c", UNDECIDED_REPORT), STATUS_BUSY);
+		assert_int_equal(result.number, CLIENT_UNDECIDED);
+		assert_true(rig.now_ns - began_ns < MS);
+	}
+	assert_int_equal(get("absent"), STATUS_NOT_FOUND);
+	assert_value("a", "old");
+	assert_int_equal(get_undecided("c", UNDECIDED_ACCEPT), STATUS_OK);
+	assert_memory_equal(result.value, "new", 3);
+	rig_turn(200 * MS);
+	assert_int_equal(rig.node[0].worker->base.extra.undecided_keys, 1);
+	end_with_locks();
+}
+
+/* The keys of a transaction are undecided if its commit was in flight. */
+static void undecided_commit_is_reported(void **state)
+{
+	(void)state;
+	rig_engine = ENGINE_HERMES;
+	abandon(false);
+	rig_stop(2);
+	assert_int_equal(commit_abandoned(), STATUS_UNKNOWN);
+	make_read_only();
+	assert_int_equal(get_undecided("a", UNDECIDED_REPORT), STATUS_BUSY);
+	assert_int_equal(result.number, CLIENT_UNDECIDED);
+	assert_int_equal(get("a"), STATUS_BUSY);
+	assert_int_equal(result.number, CLIENT_UNDECIDED);
+	assert_int_equal(get_undecided("a", UNDECIDED_ACCEPT), STATUS_OK);
+	assert_memory_equal(result.value, "new", 3);
 	end_with_locks();
 }
 
@@ -788,6 +849,8 @@ int main(void)
 		cmocka_unit_test(old_client_is_refused_at_most_once),
 		cmocka_unit_test(promised_log_space_is_kept),
 		cmocka_unit_test(only_backups_read_undecided_writes),
+		cmocka_unit_test(undecided_key_affects_no_other),
+		cmocka_unit_test(undecided_commit_is_reported),
 		cmocka_unit_test(reads_pass_a_release_in_flight),
 		cmocka_unit_test(overdue_key_outlives_a_release_in_flight),
 		cmocka_unit_test(a_member_confirms_a_committed_write),

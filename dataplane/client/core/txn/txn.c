@@ -341,6 +341,8 @@ static void submit(struct txn_job *j, uint32_t index)
 		return;
 	}
 	op.timeout_ns = end_ns - c->now_ns;
+	if (j->kind == JOB_CONSULT)
+		op.undecided = txn_consult_undecided(j);
 	must(client_core_submit(c->config.core, &op, c->now_ns) == STATUS_OK);
 	c->slot_free = slot->index;
 	*slot = (struct txn_slot) { j, index,
@@ -352,6 +354,8 @@ static void submit(struct txn_job *j, uint32_t index)
 void txn_deliver(struct txn_job *j, uint32_t index, const struct client_completion *done)
 {
 	j->pending--;
+	if (j->kind == JOB_CONSULT)
+		txn_consult_note(j, done);
 	j->phase->result(j, index, done);
 	finish_if_complete(j);
 }

@@ -166,7 +166,8 @@ void acl_refresh(struct gateway *g)
 		return;
 	a->reading_ns = g->alarms.now_ns;
 	a->job = (struct job) { .run = read_run, .done = read_done, .is_periodic = true };
-	queue_add_urgent(&g->queues, text_of(ACL_KEY), &a->job);
+	/* All commands depend on this read, and a write of the ACL may stall until its timeout. */
+	queue_add_overtaking(&g->queues, text_of(ACL_KEY), &a->job);
 }
 
 enum acl_state acl_state(struct connection *c, bool must_wait)

@@ -310,6 +310,7 @@ static void visit(struct search *s, const struct scan_item *item)
 				  .db = key.db,
 				  .name = { m->name_data, name.bytes } };
 	m->job.needs_version = s->purpose >= FOR_VERSIONS;
+	m->job.is_listing = !m->job.needs_version;
 	if (s->purpose == FOR_FLUSH && !is_long &&
 	    version_set_has(&s->pass->versions, as_key(name), version))
 		m->job.likely_version = &m->version;

@@ -26,6 +26,8 @@ struct txn_consult {
 
 	uint32_t body_bytes; /* capacity of the reader's buffer for a large value */
 	bool only_left;
+	uint8_t undecided; /* enum client_undecided, for its own requests */
+	bool is_undecided; /* one of them has ended for that reason */
 	bool awaits_decision;
 	uint64_t lock_version; /* 0 unless the cluster is read-only */
 	struct client_completion result;
@@ -43,6 +45,7 @@ struct txn_consult {
 static void fail(struct txn_job *j, enum status status)
 {
 	j->consult->result.status = status == STATUS_DENIED ? STATUS_DENIED : STATUS_BUSY;
+	j->consult->result.number = j->consult->is_undecided ? CLIENT_UNDECIDED : 0;
 	txn_job_end(j);
 }
 
@@ -117,6 +120,17 @@ static const struct txn_write *committed_write(const struct txn_job *j)
 			return item->write.change != TXN_UNCHANGED ? &item->write : NULL;
 	}
 	return NULL;
+}
+
+enum client_undecided txn_consult_undecided(const struct txn_job *j)
+{
+	return (enum client_undecided)j->consult->undecided;
+}
+
+void txn_consult_note(struct txn_job *j, const struct client_completion *done)
+{
+	if (done->status == STATUS_BUSY && done->number == CLIENT_UNDECIDED)
+		j->consult->is_undecided = true;
 }
 
 void txn_consult_end(struct txn_job *j)
@@ -418,6 +432,7 @@ static struct txn_consult *start(struct txn_client *c, const struct client_op *g
 	}
 	q->body_bytes = get->body_bytes;
 	q->only_left = get->only_left;
+	q->undecided = get->undecided;
 	q->awaits_decision = get->watch;
 	q->result.status = STATUS_BUSY;
 	q->key_bytes = (uint16_t)get->key_bytes;
