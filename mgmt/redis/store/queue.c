@@ -136,6 +136,12 @@ static struct queue *queue_of(struct queues *all, struct text name)
 	return e ? CONTAINER(e, struct queue, entry) : create(all, name, hash);
 }
 
+/* Returns a queue for one job. The inverted hash keeps other jobs from finding it. */
+static struct queue *create_private(struct queues *all, struct text name)
+{
+	return create(all, name, ~text_hash(name, all->by_name.seed));
+}
+
 static void add(struct queue *q, struct job *j)
 {
 	j->wrote = false;
@@ -157,7 +163,7 @@ void queue_add(struct queues *all, struct key key, struct job *j)
 void queue_add_named(struct queues *all, struct text name, struct job *j)
 {
 	j->key = (struct text) { NULL, 0 };
-	add(queue_of(all, name), j);
+	add(j->is_listing ? create_private(all, name) : queue_of(all, name), j);
 }
 
 static void add_urgent(struct queue *q, struct job *j)
@@ -174,10 +180,9 @@ void queue_add_urgent(struct queues *all, struct text name, struct job *j)
 	add_urgent(queue_of(all, name), j);
 }
 
-/* The inverted hash keeps other jobs from finding this queue. */
 void queue_add_overtaking(struct queues *all, struct text name, struct job *j)
 {
-	add_urgent(create(all, name, ~text_hash(name, all->by_name.seed)), j);
+	add_urgent(create_private(all, name), j);
 }
 
 /* Remove the first job. Completing it may add jobs, even to this queue. */
@@ -445,8 +450,6 @@ static void read_item(struct queue *q, enum item_knowledge wanted)
 			return;
 		q->buf = take_buffer(q->all, q->buf_bytes);
 	}
-	if (q->first->is_listing)
-		q->taken = 1; /* no other job may see its result */
 	/* The gateway must work while one of its own keys is undecided. No write can succeed then.
 	 */
 	q->waiter.accepts_undecided = q->waiter.is_urgent || q->first->is_listing;

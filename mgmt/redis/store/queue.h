@@ -46,9 +46,10 @@ struct job {
 	bool may_write;	    /* a hint that saves a read of a contended key */
 	bool needs_version; /* run only on an unmodified item */
 	bool is_periodic;   /* a read of the gateway's own, whose timeout fails no other job */
-	bool is_listing; /* like a scan, it may see an update that a read-only cluster cannot finish
-			  */
-	bool adds;	 /* equivalent to INCRBY delta, which needs no read */
+	/* For queue_add_named(): like a scan, it overtakes other jobs and accepts an undecided key.
+	 */
+	bool is_listing;
+	bool adds; /* equivalent to INCRBY delta, which needs no read */
 	int64_t delta;
 	/* May be NULL. The first run of a job that only deletes assumes it, and needs no read. */
 	const struct cairn_version *likely_version;

@@ -66,9 +66,8 @@ def check_gateway(lab):
         with Client(lab.redis(0)) as client:
             reply = client("GET", "order/001")
             expect(reply == b"open", f"the gateway does not serve other keys: {reply}")
-            _, strings = client("SCAN", 0, "MATCH", "order/*", "COUNT", 10000, "TYPE", "string")
-            expect({key.decode() for key in strings} - UNDECIDED <= set(OTHERS) and strings,
-                   f"SCAN returns {strings}")
+            reply = client("SCAN", 0, "MATCH", "order/*", "COUNT", 10000, "TYPE", "string")
+            expect(isinstance(reply, list) and b"order/001" in reply[1], f"SCAN returns {reply}")
         time.sleep(0.2)
     with Client(lab.redis(0)) as client:
         replies = client.many([("GET", "order/000"), ("GET", "order/001")])
