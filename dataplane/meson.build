@@ -15,6 +15,7 @@ dataplane_core_sources = files(
   'sequencer/holds.c', 'sequencer/keys.c', 'sequencer/leader.c', 'sequencer/parts.c',
   'sequencer/queue.c', 'sequencer/record.c', 'sequencer/select.c', 'sequencer/sequencer.c',
   'sequencer/upload.c', 'sequencer/groups.c', 'sequencer/check.c',
+  'service/notices.c',
   'service/service.c', 'service/status.c', 'service/view_board.c',
   'shards/admission.c', 'shards/locks/commit_space.c', 'shards/fence.c', 'shards/results.c',
   'shards/prefetch.c', 'shards/scan_index.c', 'shards/scan_search.c',

@@ -248,6 +248,7 @@ unit_tests = [
   {'name': 'service_wait', 'deps': worker_deps, 'rigs': ['service']},
   {'name': 'service_idle', 'deps': worker_deps, 'rigs': ['service']},
   {'name': 'service_late', 'deps': worker_deps, 'rigs': ['service']},
+  {'name': 'service_notices', 'deps': worker_deps, 'rigs': ['service']},
   {'name': 'service_release', 'deps': worker_deps, 'rigs': ['service']},
   {'name': 'service_versions', 'deps': worker_deps, 'rigs': ['service']},
   {'name': 'service_workers', 'deps': worker_deps, 'rigs': ['service']},

@@ -3,6 +3,7 @@
 
 #include "dataplane/auth/access.h"
 #include "dataplane/auth/guard.h"
+#include "dataplane/service/notices.h"
 #include "dataplane/tx/seal.h"
 #include "replication/replica_deny.h"
 #include "replication/replica_inspect.h"
@@ -16,13 +17,26 @@ static void respond(struct rx *rx, struct netdev_buf *buf, const struct frame_in
 	tx_buf(rx->tx, buf);
 }
 
+/* The sender is a cairnd, which has no channel. Outdated keys may include a revoked secret. */
+static __attribute__((noinline)) void on_down_notice(struct rx *rx, const struct frame_info *info)
+{
+	struct guard *g = rx->base->guard;
+
+	if (g->keys && !g->outdated && !notices_receive(rx->service, g->keys, info->payload))
+		guard_reject(g, GUARD_unauthenticated, info->source.ip);
+}
+
 /* Returns false if the buffer was consumed. */
 static bool unseal(struct rx *rx, struct netdev_buf *buf, struct frame_info *info)
 {
 	uint32_t shard = (uint32_t)info->target.port - rx->base->config.port_base;
-	enum guard_verdict verdict = guard_receive(rx->base->guard, shard, info);
+	enum guard_verdict verdict = GUARD_DROP;
 	struct wire_header h;
 
+	if (down_notice_is_signed(info->payload, info->payload_bytes))
+		on_down_notice(rx, info);
+	else
+		verdict = guard_receive(rx->base->guard, shard, info);
 	if (verdict == GUARD_MALFORMED)
 		rx->base->count
 			.drop_wire[wire_header_decode(info->payload, info->payload_bytes, &h)]++;

@@ -680,6 +680,15 @@ static void tell_peers_down(struct view_service *s)
 	uint64_t done = s->down_told;
 	struct control_down_notice o;
 
+	for (; s->notices_due != 0; s->notices_due &= s->notices_due - 1) {
+		const uint8_t node = (uint8_t)__builtin_ctz(s->notices_due);
+		struct membership_event ev = { .kind = MEMBERSHIP_EVENT_PEER_DOWN,
+					       .from = node,
+					       .incarnation = s->noticed[node] };
+
+		if (!step(s, &ev))
+			return;
+	}
 	for (; s->base->config.control &&
 	       control_next_down_notice(s->base->config.control, &s->down_told, &o);
 	     done = s->down_told) {

@@ -37,15 +37,18 @@ struct view_service {
 	uint64_t round_ns;  /* start of this poll iteration */
 
 	/* Worker 0 only. */
-	bool has_positions;   /* membership_has_positions */
-	bool stopping;	      /* a restart follows once the superblock records the evidence */
-	bool waiting;	      /* some worker has not confirmed the newest order yet */
-	bool more;	      /* the service has more output but the log lacked space */
-	bool failed;	      /* the service was notified of the disk failure */
-	bool commanded;	      /* `command` is waiting to be delivered */
-	uint64_t durable;     /* last durable sequence delivered */
-	uint64_t down_told;   /* sequence of the last down notice delivered */
-	uint32_t gossip_sent; /* last sent version of this node's gossip slot */
+	bool has_positions; /* membership_has_positions */
+	bool stopping;	    /* a restart follows once the superblock records the evidence */
+	bool waiting;	    /* some worker has not confirmed the newest order yet */
+	bool more;	    /* the service has more output but the log lacked space */
+	bool failed;	    /* the service was notified of the disk failure */
+	bool commanded;	    /* `command` is waiting to be delivered */
+	uint64_t durable;   /* last durable sequence delivered */
+	uint64_t down_told; /* sequence of the last down notice delivered */
+	uint32_t noticed[NODES_MAX]; /* newest incarnation in a notice to the data port (notices.h)
+				      */
+	uint8_t notices_due;	     /* bitmap of those that have yet to be delivered */
+	uint32_t gossip_sent;	     /* last sent version of this node's gossip slot */
 	uint64_t pulses_sent[PULSE_ROW_WORDS];
 	uint32_t command_number;
 	struct membership_command command;

@@ -53,13 +53,14 @@ enum feature {
 	FEATURE_LOSS_EVIDENCE,	    /* nodes record and keep evidence of lost writes */
 	FEATURE_NEUTRAL_TXNS,	    /* a full cluster admits transactions that add no data */
 	FEATURE_SHARED_CONFIG,	    /* a replicated backup schedule, certificate and hosts */
-	FEATURE_LONG_VALUES,   /* inline values above 848 bytes; also in responses to clients */
-	FEATURE_QUOTA,	       /* recorded capacities, and overwrites in a full cluster */
-	FEATURE_PULSES,	       /* nodes relay the pulses of hosted databases */
-	FEATURE_WIDE_BATCHES,  /* sequence records of more than 32 transactions */
-	FEATURE_CUTS,	       /* CHANGES_ALL, and the pause of all writes */
-	FEATURE_SHORT_LOGS,    /* hosted_definition.has_short_log */
-	FEATURE_MESSAGE_LISTS, /* several ACKs or VALs in one message */
+	FEATURE_LONG_VALUES,	/* inline values above 848 bytes; also in responses to clients */
+	FEATURE_QUOTA,		/* recorded capacities, and overwrites in a full cluster */
+	FEATURE_PULSES,		/* nodes relay the pulses of hosted databases */
+	FEATURE_WIDE_BATCHES,	/* sequence records of more than 32 transactions */
+	FEATURE_CUTS,		/* CHANGES_ALL, and the pause of all writes */
+	FEATURE_SHORT_LOGS,	/* hosted_definition.has_short_log */
+	FEATURE_MESSAGE_LISTS,	/* several ACKs or VALs in one message */
+	FEATURE_DIRECT_NOTICES, /* down notices to the data port */
 	FEATURE_COUNT
 };
 
@@ -98,6 +99,7 @@ static inline bool release_supports(uint8_t release, enum feature feature)
 		[FEATURE_WIDE_BATCHES] = RELEASE_0_5_0,
 		[FEATURE_SHORT_LOGS] = RELEASE_0_6_0,
 		[FEATURE_MESSAGE_LISTS] = RELEASE_0_6_0,
+		[FEATURE_DIRECT_NOTICES] = RELEASE_0_7_0,
 	};
 
 	return release >= since[feature];

@@ -42,6 +42,7 @@ smoke_tests = {
     'faults': {'timeout': 120},
     'membership': {'timeout': 240},
     'networks': {'timeout': 120},
+    'notices': {'timeout': 180},
     'offload': {'timeout': 400},
     'own_machine': {'timeout': 120},
     'ports': {'timeout': 90, 'engines': ['hermes']},

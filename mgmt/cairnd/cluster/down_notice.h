@@ -13,19 +13,9 @@
 #ifndef CAIRN_MGMT_CAIRND_DOWN_NOTICE_H
 #define CAIRN_MGMT_CAIRND_DOWN_NOTICE_H
 
-#include "dataplane/auth/keyring.h"
+#include "dataplane/auth/down_datagram.h"
 #include "dataplane/telemetry/control.h"
 #include "mgmt/common/config.h"
-
-#define DOWN_NOTICE_BYTES	 36u
-#define DOWN_NOTICE_SIGNED_BYTES (DOWN_NOTICE_BYTES + KEYRING_SECRETS * CRYPTO_TAG_BYTES)
-
-struct down_notice {
-	uint64_t cluster;
-	uint32_t disk_id; /* of the disk, never 0 */
-	uint32_t incarnation;
-	uint8_t node;
-};
 
 enum down_notice_verdict {
 	DOWN_NOTICE_TAKEN,
@@ -33,19 +23,6 @@ enum down_notice_verdict {
 	DOWN_NOTICE_STRANGER, /* another disk than was agreed on, or a node that is none */
 	DOWN_NOTICE_STALE,    /* an incarnation that is over anyway, or was never heard of */
 };
-
-void down_notice_encode(uint8_t out[DOWN_NOTICE_BYTES], const struct down_notice *o);
-
-/* down_notice_decode: of any bytes. false: none, *ret_notice untouched. */
-bool down_notice_decode(const uint8_t *data, size_t bytes, struct down_notice *ret_notice);
-
-/*
- * down_notice_sign appends a MAC for each of the nodes' secrets to an encoded notice.
- * down_notice_is_authentic returns whether the keys allow a datagram, which then starts with a
- * notice. A replay is harmless, because the incarnation that it names has ended for good.
- */
-void down_notice_sign(uint8_t data[DOWN_NOTICE_SIGNED_BYTES], const struct keyring *keys);
-bool down_notice_is_authentic(const uint8_t *data, size_t bytes, const struct keyring *keys);
 
 /*
  * down_notice_make: about the process whose view service last published *status. false: there is

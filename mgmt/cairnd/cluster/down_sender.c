@@ -47,7 +47,7 @@ static void send_all(const struct down_sender *s, const uint8_t *data, size_t by
 {
 	const struct config *c = s->config;
 
-	for (uint32_t i = 0; i < c->peer_count; i++) {
+	for (uint32_t i = 0; s->fd >= 0 && i < c->peer_count; i++) {
 		struct sockaddr_storage to;
 		socklen_t to_bytes = config_endpoint_to_socket(&c->peer[i].control, &to);
 
@@ -55,6 +55,35 @@ static void send_all(const struct down_sender *s, const uint8_t *data, size_t by
 			(void)sendto(s->fd, data, bytes, MSG_DONTWAIT, (const struct sockaddr *)&to,
 				     to_bytes);
 	}
+}
+
+/* The socket is bound to the data address, so that a notice takes the path of the node's frames. */
+static void send_to_dataplanes(const struct down_sender *s, const uint8_t *data, size_t bytes)
+{
+	const struct config *c = s->config;
+	int fd = config_endpoint_bind(&(struct config_endpoint) { .ip = c->net_address.ip },
+				      SOCK_DGRAM);
+
+	if (fd < 0)
+		return;
+	for (uint8_t n = 0; n < NODES_MAX; n++) {
+		const struct config_endpoint peer = { .ip = s->data_ip[n],
+						      .port = (uint16_t)c->net_port };
+		struct sockaddr_storage to;
+		socklen_t to_bytes = config_endpoint_to_socket(&peer, &to);
+
+		if (peer.ip != 0)
+			(void)sendto(fd, data, bytes, MSG_DONTWAIT, (const struct sockaddr *)&to,
+				     to_bytes);
+	}
+	close(fd);
+}
+
+/* Only with the udp: device does the kernel have the data address. */
+static bool reaches_dataplanes(const struct down_sender *s, const struct membership_state *state)
+{
+	return s->keys.loaded && config_is_udp(s->config) &&
+	       membership_supports(state, FEATURE_DIRECT_NOTICES);
 }
 
 /* While nodes are optional, some peers may understand only the unsigned form. */
@@ -69,17 +98,27 @@ static void send_notice(struct down_sender *s)
 	if (s->keys.loaded) {
 		down_notice_sign(data, &s->keys.keys);
 		send_all(s, data, sizeof(data));
+		if (config_is_udp(s->config))
+			send_to_dataplanes(s, data, sizeof(data));
 	}
 }
 
 void down_sender_tell(struct down_sender *s, const struct service *service, uint64_t now_ns)
 {
+	const struct membership_state *state = &service->status.state;
+	const bool is_direct = service->known && reaches_dataplanes(s, state);
 	struct down_notice o;
 
-	if (s->fd < 0 || !service->known || !down_notice_make(s->config, &service->status, &o) ||
+	if ((s->fd < 0 && !is_direct) || !service->known ||
+	    !down_notice_make(s->config, &service->status, &o) ||
 	    (o.incarnation == s->last.incarnation && o.disk_id == s->last.disk_id))
 		return;
 	s->last = o;
+	for (uint8_t n = 0; n < NODES_MAX; n++) {
+		const bool is_peer = n != o.node && state->node[n].want != WANT_NONE;
+
+		s->data_ip[n] = is_direct && is_peer ? state->node[n].ip : 0;
+	}
 	log_event(LOG_LEVEL_INFO, "down_notice_sent", "incarnation=%u", s->last.incarnation);
 	s->left = SENDER_TIMES;
 	s->next_ns = now_ns;

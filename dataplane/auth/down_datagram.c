@@ -1,0 +1,78 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "dataplane/auth/down_datagram.h"
+
+#include "replication/core/crc.h"
+#include "replication/core/types.h"
+
+#define DOWN_NOTICE_FORMAT 1u
+
+/* Offsets of the fields, which are little-endian. */
+enum {
+	AT_MAGIC = 0,	     /* u64 */
+	AT_FORMAT = 8,	     /* u16 */
+	AT_BYTES = 10,	     /* u16: the length without the MACs */
+	AT_NODE = 12,	     /* u32 */
+	AT_CLUSTER = 16,     /* u64 */
+	AT_DISK_ID = 24,     /* u32 */
+	AT_INCARNATION = 28, /* u32 */
+	AT_CHECKSUM = 32,    /* u32, CRC-32C of the preceding bytes */
+};
+
+_Static_assert(AT_CHECKSUM + 4 == DOWN_NOTICE_BYTES, "the checksum ends the message");
+
+void down_notice_encode(uint8_t out[DOWN_NOTICE_BYTES], const struct down_notice *o)
+{
+	store_u64(out + AT_MAGIC, DOWN_NOTICE_MAGIC);
+	store_u16(out + AT_FORMAT, DOWN_NOTICE_FORMAT);
+	store_u16(out + AT_BYTES, DOWN_NOTICE_BYTES);
+	store_u32(out + AT_NODE, o->node);
+	store_u64(out + AT_CLUSTER, o->cluster);
+	store_u32(out + AT_DISK_ID, o->disk_id);
+	store_u32(out + AT_INCARNATION, o->incarnation);
+	store_u32(out + AT_CHECKSUM, crc32c(out, AT_CHECKSUM));
+}
+
+bool down_notice_decode(const uint8_t *data, size_t bytes, struct down_notice *ret_notice)
+{
+	if (bytes != DOWN_NOTICE_BYTES || load_u64(data + AT_MAGIC) != DOWN_NOTICE_MAGIC ||
+	    load_u16(data + AT_FORMAT) != DOWN_NOTICE_FORMAT ||
+	    load_u16(data + AT_BYTES) != DOWN_NOTICE_BYTES ||
+	    load_u32(data + AT_CHECKSUM) != crc32c(data, AT_CHECKSUM))
+		return false;
+	struct down_notice o = {
+		.cluster = load_u64(data + AT_CLUSTER),
+		.disk_id = load_u32(data + AT_DISK_ID),
+		.incarnation = load_u32(data + AT_INCARNATION),
+	};
+	uint32_t node = load_u32(data + AT_NODE);
+	if (node >= NODES_MAX || o.disk_id == 0 || o.incarnation == 0 ||
+	    o.incarnation > INCARNATION_MAX)
+		return false;
+	o.node = (uint8_t)node;
+	*ret_notice = o;
+	return true;
+}
+
+void down_notice_sign(uint8_t data[DOWN_NOTICE_SIGNED_BYTES], const struct keyring *keys)
+{
+	const struct credential *c = &keys->node.credential;
+
+	for (size_t i = 0; i < KEYRING_SECRETS; i++)
+		crypto_derive(c->secret[i % c->secret_count], "cairn down notice", data,
+			      DOWN_NOTICE_BYTES, data + DOWN_NOTICE_BYTES + i * CRYPTO_TAG_BYTES,
+			      CRYPTO_TAG_BYTES);
+}
+
+bool down_notice_is_authentic(const uint8_t *data, size_t bytes, const struct keyring *keys)
+{
+	uint8_t expected[DOWN_NOTICE_SIGNED_BYTES];
+
+	if (bytes != sizeof(expected))
+		return bytes == DOWN_NOTICE_BYTES && !keys->nodes_required;
+	down_notice_sign(memcpy(expected, data, DOWN_NOTICE_BYTES), keys);
+	for (size_t i = DOWN_NOTICE_BYTES; i < bytes; i += CRYPTO_TAG_BYTES)
+		for (size_t j = DOWN_NOTICE_BYTES; j < bytes; j += CRYPTO_TAG_BYTES)
+			if (crypto_tags_equal(expected + i, data + j))
+				return true;
+	return false;
+}

@@ -1,0 +1,31 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "dataplane/service/notices.h"
+
+#include "dataplane/service/service.h"
+
+/* A notice for a future incarnation would keep that incarnation out of the cluster. */
+static bool names_known_process(const struct view_service *s, const struct down_notice *notice)
+{
+	const struct membership_node *node = &membership_state(s->membership)->node[notice->node];
+	const uint32_t heard = membership_peer(s->membership, notice->node)->incarnation;
+
+	if (notice->cluster != s->base->sb.cluster || notice->node == s->base->sb.node)
+		return false;
+	if (node->want == WANT_NONE || node->disk_id != notice->disk_id)
+		return false;
+	return notice->incarnation == node->incarnation || notice->incarnation == heard;
+}
+
+bool notices_receive(struct view_service *s, const struct keyring *keys, const uint8_t *data)
+{
+	struct down_notice notice;
+
+	if (!s->membership || !down_notice_decode(data, DOWN_NOTICE_BYTES, &notice) ||
+	    !names_known_process(s, &notice) || notice.incarnation <= s->noticed[notice.node])
+		return true;
+	if (!down_notice_is_authentic(data, DOWN_NOTICE_SIGNED_BYTES, keys))
+		return false;
+	s->noticed[notice.node] = notice.incarnation;
+	s->notices_due |= (uint8_t)(1u << notice.node);
+	return true;
+}

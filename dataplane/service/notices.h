@@ -1,0 +1,17 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* notices.h: receives the down notices that a peer's cairnd sends to this node's data port. */
+#ifndef CAIRN_DATAPLANE_SERVICE_NOTICES_H
+#define CAIRN_DATAPLANE_SERVICE_NOTICES_H
+
+#include "dataplane/auth/down_datagram.h"
+
+struct view_service;
+
+/*
+ * Takes a datagram for which down_notice_is_signed holds. The view service learns of it in its next
+ * poll, provided that it is authentic and names a known incarnation of a peer's registered disk.
+ * Returns false if it names such an incarnation but is not authentic.
+ */
+bool notices_receive(struct view_service *s, const struct keyring *keys, const uint8_t *data);
+
+#endif
