@@ -91,7 +91,7 @@ struct op {
 	bool counts;	   /* its answer has a number */
 	bool only_left;	   /* client_op */
 	uint8_t undecided; /* client_op */
-	bool is_undecided; /* GET: so is the record of the transaction that has locked its key */
+	bool is_undecided; /* GET: a node has reported that of its key or its lock */
 	bool is_body;	   /* GET, DONE: the value is in `body` */
 	uint8_t *body;	   /* client_op */
 	uint32_t body_bytes;

@@ -306,6 +306,7 @@ static void on_undecided(struct client_core *c, struct server_session *ss, struc
 			 struct wire_message *m)
 {
 	m->ts = (struct op_ts) { 0, 0 };
+	op->is_undecided = true;
 	if (op->undecided != UNDECIDED_WAIT || !retry_locked(c, op))
 		result_take(c, op, m, CLIENT_UNDECIDED, session_index(c, ss));
 }

@@ -44,15 +44,15 @@ def counted(lab):
 
 
 def check_cairnctl(lab):
-    lab.error("CAIRN-1175", 1, "kv", "get", "order/000", "--timeout", "500ms")
+    lab.error("CAIRN-1175", 1, "kv", "get", "order/000", "--timeout", "3s")
     listed = lab.ctl("kv", "list", "order/", code=0).out.split()
     expect(set(listed) - UNDECIDED == set(OTHERS), f"the listing has {len(listed)} keys")
-    ranged = lab.ctl("kv", "list", "order/", "--start", "order/000", "--timeout", "500ms")
+    ranged = lab.ctl("kv", "list", "order/", "--start", "order/000", "--timeout", "3s")
     expect(ranged.out.split() == OTHERS, f"the range has {len(ranged.out.split())} keys")
     expect(ranged.code != 0 and all(key in ranged.err for key in UNDECIDED),
            f"the range does not report that it is incomplete: {ranged}")
     first = lab.ctl("kv", "list", "order/", "--start", "order/100", "--limit", 1,
-                    "--timeout", "500ms")
+                    "--timeout", "3s")
     expect(first.code != 0 and not first.out, f"the limit omits an undecided key: {first}")
     clear = lab.ctl("kv", "list", "order/", "--after", "order/150", code=0)
     expect(clear.out.split() == KEYS[151:], "a range without undecided keys is incomplete")

@@ -14,6 +14,7 @@
 
 #include <cmocka.h>
 
+#include "dataplane/client/handle/direct.h"
 #include "mgmt/backup/restore/existing_keys.h"
 #include "mgmt/kv/kv_pipe.h"
 #include "mgmt/kv/kv_record.h"
@@ -153,6 +154,21 @@ enum cairn_status cairn_scan_next(struct cairn_scan *scan, const struct cairn_fo
 	(void)scan;
 	*ret_found = NULL;
 	return answer();
+}
+
+bool direct_scan_undecided(const struct cairn_scan *scan, struct cairn_bytes *ret_key)
+{
+	(void)scan;
+	(void)ret_key;
+	return false;
+}
+
+void kv_pipe_name(uint64_t count, uint64_t line, struct cairn_bytes key, const char *what)
+{
+	(void)count;
+	(void)line;
+	(void)key;
+	fail_msg("no key is undecided here: %s", what);
 }
 
 enum cairn_status cairn_count(struct cairn *c, struct cairn_bytes prefix, struct cairn_sum *ret)
