@@ -20,7 +20,7 @@ declare -A dependencies=(
 	[lab]="curl gdb procps=ps util-linux=setsid redis-tools=redis-cli python3-redis=redis.py
 		strace"
 	[network]="iproute2=ip iputils-ping=ping mount nftables=nft tcpdump openssh-client=ssh
-		dropbear-bin=dropbear systemd=systemctl"
+		dropbear-bin=dropbear systemd=systemctl ethtool"
 	[bindings]="golang-go=go python3-venv=ensurepip.py python3-hiredis=hiredis.py
 		python3-gevent=gevent.py python3-eventlet=eventlet.py
 		golang-gopkg-redis.v5-dev=- golang-github-gomodule-redigo-dev=-"

@@ -3,10 +3,8 @@
 import re
 import time
 
-from commands import SERVICE_ADDRESSES
-from harness.resp import Client
-from machines import HOME
 from observe import EVERYTHING, data_command, observe
+from services import object_to_services
 
 ACCEPTING = "HEALTHY", "WARNINGS", "DEGRADED"
 REFUSING = "READ_ONLY", "RECOVERING", "NO_QUORUM"
@@ -124,31 +122,23 @@ def check_effects(w):
     return w.insist("effect", retrying(w, objection))
 
 
-def object_to_gateway(address):
-    try:
-        with Client(f"{address}:6379", timeout=2) as client:
-            client("auth", (HOME / "cairn.password").read_text().strip())
-            reply = client("exists", "ballast/0")
-    except (OSError, EOFError) as error:
-        reply = error
-    return reply != 1 and f"a Redis client of {address} gets {reply!r}"
-
-
 def check_access(w):
-    """Redis clients reach each serving node whatever its device, and the service address."""
+    """Clients reach each listener of a serving node whatever its device, and each address."""
+    return w.insist("access", retrying(w, lambda: object_to_services(w)))
+
+
+def check_nodes_remain(w, result, before):
+    """A command takes only those nodes out of service for which that is its purpose."""
+    def is_wanted(node):
+        is_idle = w.model.allows(("stopped", node), True) or w.model.allows(("drained", node), True)
+        is_faulty = node in w.faults and not w.faults[node].is_latent
+        return w.model.is_surely(("member", node), True) and not is_idle and not is_faulty
+
     def objection():
-        addresses = [w.servers[node].address for node in w.serving() if node not in w.faults]
-        if not w.has_gateway or not w.is_writable or not addresses:
-            return None
-        for address in SERVICE_ADDRESSES:
-            if all(w.model.is_surely(("setting", node, "redis.address"), address)
-                   for node in w.nodes()):
-                holders = [name for name, server in w.servers.items() if server.has(address)]
-                if len(holders) != 1:
-                    return f"the holders of {address} are {holders}: {w.health}"
-                addresses.append(address)
-        return next(filter(None, map(object_to_gateway, addresses)), None)
-    return w.insist("access", retrying(w, objection))
+        missing = [node for node in before if is_wanted(node) and node not in w.serving()]
+        return w.is_writable and missing and (
+            f"{missing[0]} has not served since this command: {result}\n{w.health}")
+    w.insist("outage", retrying(w, objection))
 
 
 def check_still_serving(w, result):

@@ -6,15 +6,19 @@ from dataclasses import dataclass
 
 from machines import DESTINATION, HOME
 from model import ANY, Maybe, OneOf
+from releases import ARCHIVES
 from world import NODES
 
 KEYS = [f"data/{n}" for n in range(6)]
 CLIENTS = "billing", "search"
-SERVICE_ADDRESSES = "10.77.0.50", "10.77.0.51"
+DATABASES = "jobs", "cache"
+HOSTED_PORTS = 6390, 6391, 6392, 6379, 7392  # the last two may belong to other listeners
+SERVICE_ADDRESSES = "10.77.0.50", "10.79.0.50", "10.79.0.51"
 # The default comes first. Only the last two settings need a restart.
 SETTINGS = {"metrics.listen": ["", "127.0.0.1:7391", "0.0.0.0:7392"],
             "redis.script_ms": ["250", "100", "200"],
             "redis.address": ["", *SERVICE_ADDRESSES, *SERVICE_ADDRESSES],
+            "hosted.addresses": ["", "jobs=10.79.0.60", "jobs=10.77.0.60,cache=10.79.0.61"],
             "net.join_mib_s": ["0", "50"],
             "storage.scrub_hours": ["72", "24", "48"]}
 SCHEDULE = "destination", "keep", "continuous_s", "recipients"
@@ -26,7 +30,6 @@ EXEMPT = {
     "it needs an appliance or a PCI NIC": (
         "system status", "system update", "system back", "system restart",
         "system recovery-key", "nic bind"),
-    "it needs the packages of two releases, as in tests/provision": ("cluster upgrade",),
     "other commands of this test run it": (
         "cluster init", "node register", "member replace", "node lock", "node configure",
         "backups run", "remote", "provision", "keys new", "record-deletion"),
@@ -34,9 +37,6 @@ EXEMPT = {
     "it saturates the machine": ("bench report", "bench load", "bench run", "bench sweep"),
     "it runs until it is interrupted; the application makes the same calls": (
         "kv watch", "lease keep-alive"),
-    "hosted databases need larger nodes, and tests/hosted injects their faults": (
-        "hosted create", "hosted status", "hosted set", "hosted handover", "hosted snapshot",
-        "hosted export", "hosted delete"),
 }
 
 
@@ -180,6 +180,19 @@ def may_shrink(w):
     return not w.lost and not w.jobs and not w.unfinished
 
 
+def draw_add(w, r):
+    """A node of an older cairnctl, or one that was set up by hand, may not spill."""
+    host = draw_outsider(False)(w, r)
+    is_without_spilling = host and w.has_hosted and r.random() < 0.5
+    return f"{host} --set storage.spill=false" if is_without_spilling else host
+
+
+def draw_upgrade(w, r):
+    if w.is_upgraded() and r.random() < 0.9:
+        return None
+    return f"{ARCHIVES}" + (f" --node {r.choice(w.nodes())}" if r.random() < 0.4 else "")
+
+
 def draw_replace(w, r):
     if w.lost and w.table.commands["node replace"]["argument_min"] == 1 and r.random() < 0.5:
         return f"{min(w.lost)} --yes"
@@ -266,7 +279,7 @@ command("node start", "nodes", 2, node_with("stopped"), node_effects("stopped", 
 command("node restart", "nodes", 2, any_node, node_effects("stopped", None), is_long=True)
 command("node drain", "nodes", 2, any_node, node_effects("drained", True), is_long=True)
 command("node undrain", "nodes", 2, node_with("drained"), node_effects("drained", None))
-command("node add", "nodes", 2, draw_outsider(False), add_effects, is_long=True, is_resumable=True)
+command("node add", "nodes", 3, draw_add, add_effects, is_long=True, is_resumable=True)
 command("node replace", "nodes", 1, draw_replace, replace_effects, then=forget_loss, is_long=True,
         is_resumable=True)
 command("node remove", "nodes", 1, draw_remove, remove_effects, then=forget_loss, is_long=True,
@@ -283,6 +296,8 @@ command("cluster copies", "nodes", 1, lambda w, r: f"{r.choice((2, 2, 3))}",
         lambda w, c: {("copies",): int(c.arguments[0])})
 command("cluster restart", "nodes", 0.4, "", restart_effects, is_long=True)
 command("cluster device", "nodes", 1, draw_device, device_effects, is_long=True, is_resumable=True)
+command("cluster upgrade", "nodes", 1, draw_upgrade, restart_effects, is_long=True,
+        is_resumable=True)
 command("cluster resume", "nodes", 0.5, "--yes")
 command("cluster open", "nodes", 0.2, "--yes")
 command("cluster verify", "nodes", 0.5, "", then=check_verify)
@@ -292,9 +307,10 @@ command("cluster verify", "nodes", 0.5, "", then=check_verify)
 
 def draw_setting(form):
     def draw(w, r):
-        name = r.choices(list(SETTINGS), (5, 5, 10 * w.has_gateway, 1, 1))[0]
+        name = r.choices(list(SETTINGS),
+                         (5, 5, 10 * w.has_gateway, 8 * w.has_hosted, 1, 1))[0]
         words = form.format(*name.split("."), value=r.choice(SETTINGS[name]))
-        is_for_one = name != "redis.address" and r.random() < 0.2
+        is_for_one = "address" not in name and r.random() < 0.2
         return f"--node {r.choice(w.nodes())} {words}" if is_for_one else words
     return draw
 
@@ -423,6 +439,45 @@ command("keys set", "credentials", 1, lambda w, r: f"--encrypt {r.choice(('yes',
         lambda w, c: {("keys", "encrypt"): c.options["encrypt"] == "yes"})
 command("keys export", "credentials", 0.5, "", then=save_output("saved.keys"))
 command("keys install", "credentials", 0.5, with_file("saved.keys"))
+
+
+# ---- Hosted databases ---------------------------------------------------------------------------
+
+def draw_database(exists, form="{name}"):
+    def draw(w, r):
+        names = [name for name in DATABASES
+                 if w.model.possible(("hosted", name)) != {None} or not exists
+                 if w.model.allows(("hosted", name), None) or exists]
+        if not w.has_hosted or not names:
+            return None
+        return form.format(name=names[0] if r.random() < 0.6 else names[-1], n=w.unique(),
+                           port=r.choice(HOSTED_PORTS), node=r.choice(w.nodes()))
+    return draw
+
+
+def draw_hosted_set(w, r):
+    option = r.choice(3 * ["--port {port}"] + ["--pops held", "--eviction allkeys-lru"])
+    return draw_database(True, "{name} " + option)(w, r)
+
+
+def port_effects(_w, c):
+    return {("hosted", c.arguments[0]): c.options["port"]} if "port" in c.options else {}
+
+
+def hosted_delete_effects(_w, c):
+    return {("hosted", c.arguments[0]): None, ("hosted-value", c.arguments[0]): None}
+
+
+command("hosted create", "hosted", 4, draw_database(False, "{name} --port {port} --memory 16MiB"),
+        port_effects, is_long=True, is_resumable=True)
+command("hosted set", "hosted", 4, draw_hosted_set, port_effects, is_long=True, is_resumable=True)
+command("hosted handover", "hosted", 2,
+        lambda w, r: draw_database(True, r.choice(("{name}", "{name} {node}")))(w, r), is_long=True)
+command("hosted snapshot", "hosted", 1, draw_database(True))
+command("hosted export", "hosted", 0.5, draw_database(True, "{name} export{n}.rdb"))
+command("hosted status", "hosted", 0.5, draw_database(True))
+command("hosted delete", "hosted", 0.7, draw_database(True, "{name} --yes"), hosted_delete_effects,
+        is_resumable=True)
 
 
 # ---- Backups ------------------------------------------------------------------------------------

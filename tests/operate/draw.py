@@ -7,45 +7,67 @@ import random
 import re
 
 import faults
+import mistakes
 from application import KINDS
-from commands import COMMANDS, is_scheduled, outsiders
+from commands import COMMANDS, DATABASES, is_scheduled, outsiders
+from releases import PREVIOUS
 
 THEMES = "nodes", "settings", "credentials", "backups", "faults"
-INVALID = ("node drain node9", "node stop 9", "node remove '' --yes", "node add root@nowhere",
-           "node replace node9 root@{blank} --yes", "node wipe root@{node} --yes",
-           "node address {node} 10.77.0.999 --yes", "cluster copies 0", "cluster copies 9",
-           "cluster copies two", "leader transfer node9", "config set redis.script_ms=fast",
-           "config set redis.script_ms=100 redis.scripts_ms=100", "config set node.id=5",
-           "config set metrics.listen=nowhere", "config set redis.script_ms=100 --node node9",
-           "config unset memory.key_max", "client add 'a b' --read x/", "client remove nobody",
-           "client grant nobody --read data/", "keys set --encrypt perhaps", "keys install app.key",
-           "backups schedule /srv/absent --recipient $A", "backups schedule --keep -1",
-           "backups schedule --continuous 1ms", "backups restore app.key --force",
-           "kv put data/0 wrong --ttl 0s", "kv incr ballast/1 one", "kv put data/0 wrong --lease 7",
-           "cluster tls app.key", "context use absent",
-           "config set redis.address=10.77.0.100", "config set redis.address=10.78.0.50")
+# The features of a cluster, each with its probability.
+FEATURES = {"redis": 0.5, "hosted": 0.4, "witness": 0.15, "previous": 0.3, "queues": 0.25}
 
 
 class Drawer:
     def __init__(self, seed, world, omitted):
         self.random, self.w, self.previous = random.Random(seed), world, None
+        self.has_set_address = False
         self.has_untried_backups = False  # the backups were disturbed after the last restore
         emphasised = self.random.sample([theme for theme in THEMES if theme != omitted], 2)
         self.weights = {theme: 3 if theme in emphasised else 0.4 for theme in THEMES}
-        self.weights |= {"data": 1, "reports": 1}
+        self.weights |= {"data": 1, "reports": 1, "hosted": 2}
         if "backups" not in emphasised and self.random.random() < 0.7:
             self.weights["backups"] = 0  # deltas take more CPU time than everything else
         self.weights[omitted] = 0
 
     def first(self, engine):
-        return f"create {engine}" + self.random.choice(("", "", "", " redis", " redis", " witness"))
+        features = [name for name, share in FEATURES.items() if self.random.random() < share]
+        if not self.w.previous_table and "previous" in features:
+            features.remove("previous")
+        if "previous" in features:  # old and new programs meet in the backups
+            self.weights["backups"] = max(self.weights["backups"], 1)
+        return " ".join(["create", engine, *features])
+
+    def first_use(self):
+        """Most of a run should happen while the cluster's services are in use."""
+        w = self.w
+        if not w.is_writable or w.faults or self.random.random() < 0.3:
+            return None
+        if self.weights["backups"] and not is_scheduled(w):
+            return self.command("backups schedule")
+        if w.has_hosted and all(w.model.is_surely(("hosted", name), None) for name in DATABASES):
+            return self.command("hosted create")
+        if w.has_gateway and w.is_upgraded() and not self.has_set_address:
+            self.has_set_address = True
+            return "cairnctl config set --wait 15s redis.address=10.79.0.50"
+        return None
+
+    def before_upgrade(self):
+        """The previous release has faults that are fixed by now, so it only gets ordinary work."""
+        paths = [path for path, c in COMMANDS.items() if c.theme in ("data", "reports")]
+        while True:
+            path = "cluster upgrade" if self.random.random() < 0.3 else self.random.choice(paths)
+            if line := self.command(path):
+                return line
 
     def next(self):
         w, weights = self.w, self.weights
-        if weights["backups"] and w.is_writable and not is_scheduled(w) and not w.faults:
-            return self.command("backups schedule")
+        if line := self.first_use():
+            return line
+        if not w.is_upgraded():
+            return self.before_upgrade()
         troubled = w.faults or w.lost or w.unfinished or w.health.code
-        kinds = {self.any_command: 100, self.repetition: 4, self.invalid: 5, self.application: 8,
+        kinds = {self.any_command: 100, self.repetition: 4, self.invalid: 8, self.application: 8,
+                 self.older_command: 6, self.host_change: 3,
                  self.fault: 5 * weights["faults"] * (2 if len(w.faults) == 1 else 1),
                  self.site_fault: 0.5 + weights["backups"] / 2, self.undo: 3 * len(w.faults),
                  self.restore: weights["backups"] * (5 if self.has_untried_backups else 1),
@@ -90,10 +112,27 @@ class Drawer:
         members = [n for n in self.w.nodes() if self.w.model.is_surely(("member", n), True)]
         if not self.w.is_writable or self.w.jobs or not members:
             return None
-        # With a host that has joined, node replace counts as the repetition of a replacement.
-        blank = next(iter(outsiders(self.w, False)), "nowhere")
-        return "invalid " + self.random.choice(INVALID).format(node=self.random.choice(members),
-                                                               blank=blank)
+        words = mistakes.draw(self.w, self.random, members)
+        return words and f"invalid {words}"
+
+    def older_command(self):
+        """A colleague or a script still has the previous cairnctl."""
+        table, line = self.w.previous_table, self.any_command()
+        if not table or not line or not line.startswith("cairnctl") or line.endswith("&"):
+            return None
+        call = table.parse(line.split()[1:])
+        is_known = call and set(call.options) <= set(table.options(call.path))
+        return line.replace("cairnctl", "previous", 1) if is_known else None
+
+    def host_change(self):
+        w, r = self.w, self.random
+        release = r.choice(("current", "previous")) if w.previous_table else "current"
+        outdated = [node for node in outsiders(w, False) if w.servers[node].release() == PREVIOUS]
+        if outdated:
+            return f"install current {outdated[0]}"
+        return r.choice([f"tune {node}" for node in w.nodes() if w.servers[node].queues > 1] +
+                        [f"install {release} {node}" for node in outsiders(w, False)] +
+                        [f"spare {release}"])
 
     def application(self):
         return f"application {self.random.choice(KINDS)}"
@@ -119,6 +158,10 @@ class Drawer:
         r = self.random
         if "destination" in self.w.faults:
             return None
+        if r.random() < 0.25:
+            return f"restore interrupted {r.choice(('INT', 'KILL'))} {r.uniform(0.3, 2.5):.2f}"
+        if self.w.previous_table and r.random() < 0.3:
+            return "restore previous"
         if r.random() < 0.7:
             return f"restore latest {r.choice(('ab', 'a', 'b'))}"
         return f"restore {r.choice(('time', 'time', 'from', 'to'))} {r.randrange(4)}"

@@ -4,6 +4,7 @@ import re
 from concurrent.futures import ThreadPoolExecutor
 
 from commands import COMMANDS
+from releases import CURRENT
 
 UNCHANGED = 2, 3, 4, 5, 6  # exit codes
 UNCHANGED_TEXT = re.compile(r"nothing (was|has been) changed")
@@ -27,7 +28,7 @@ def has_happened(call, result):
     return False if result.code in UNCHANGED and not is_prepared else None
 
 
-def prepare(w, words, in_background=False, interrupt=None):
+def prepare(w, words, in_background=False, interrupt=None, release=CURRENT):
     """Returns a function that runs the command. After the word <<< comes the standard input, with
     semicolons for line breaks."""
     line, data = words, ""
@@ -42,7 +43,7 @@ def prepare(w, words, in_background=False, interrupt=None):
     changes = {fact: w.model.begin(fact, value) for fact, value in effects.items()}
 
     def run():
-        result = w.ctl(*words, data=data, interrupt=interrupt)
+        result = w.ctl(*words, data=data, interrupt=interrupt, release=release)
         happened = has_happened(call, result)
         for fact, change in changes.items():
             w.model.finish(fact, change, happened, RETRY_SECONDS * ("CAIRN-0313" in result.err))
@@ -58,8 +59,8 @@ def prepare(w, words, in_background=False, interrupt=None):
     return run
 
 
-def execute(w, words, interrupt=None):
-    return prepare(w, words, interrupt=interrupt)()
+def execute(w, words, interrupt=None, release=CURRENT):
+    return prepare(w, words, interrupt=interrupt, release=release)()
 
 
 def start(w, words):
@@ -69,6 +70,8 @@ def start(w, words):
 def execute_wrong(w, words):
     """The command has an invalid argument, so it must fail, and the model stays as it is."""
     result = w.ctl(*words)
-    if result.code == 0 or "CAIRN-" not in result.err:
+    # A host that an older release prepared cannot tell a repeated command from a misspelt one.
+    is_warned = "warning CAIRN-0604" in result.err
+    if (result.code == 0 and not is_warned) or "CAIRN-" not in result.err:
         w.violate("exit", f"an invalid argument is not refused with an error ID: {result}")
     return result

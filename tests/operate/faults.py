@@ -27,6 +27,8 @@ NO_LOG = "CAIRN-0202"
 class Fault:
     undo: object
     cause: str = ""  # a pattern for what health must report about the node; None if nothing
+    is_latent: bool = False  # the node continues to serve
+    hides_from_clients: bool = False  # only the other nodes can notice a failure of eth1
 
 
 def send(pids, number):
@@ -101,6 +103,27 @@ def block_udp(_w, server):
     return Fault(lambda: server.shell("nft delete table ip cut"), None if has_xdp else "")
 
 
+def silence_clients(_w, server):
+    """The switch port of the client network stops forwarding, but keeps its carrier."""
+    server.switch_port("ip", "link", "set", "CLIENT_PORT", "nomaster")
+    return Fault(lambda: server.switch_port("ip", "link", "set", "CLIENT_PORT", "master", "br1"),
+                 None, is_latent=True, hides_from_clients=True)
+
+
+def unplug_clients(_w, server):
+    server.switch_port("ip", "link", "set", "CLIENT_PORT", "down")
+    return Fault(lambda: server.switch_port("ip", "link", "set", "CLIENT_PORT", "up"), None,
+                 is_latent=True, hides_from_clients=True)
+
+
+def occupy_memory(w, server):
+    """Other programs take the memory that the node has not touched yet."""
+    server.set_available_memory(1)
+    is_running = server.name in w.serving() and not w.jobs
+    return Fault(lambda: server.set_available_memory(server.MEMORY_MIB),
+                 "" if is_running and w.has_hosted else None, is_latent=True)
+
+
 def slow_link(_w, server):
     server.switch_port(*"tc qdisc add dev PORT root tbf rate 2mbit burst 8k latency 200ms".split())
     return Fault(lambda: server.switch_port(*"tc qdisc del dev PORT root".split()), None)
@@ -171,6 +194,8 @@ NODE_FAULTS = {
     "slow-link": (slow_link, 1, False), "kill-dataplane": (kill_dataplane, 1, True),
     "kill-daemon": (kill_daemon, 1, True), "freeze": (freeze, 1, False),
     "block-thread": (block_thread, 1.5, False),
+    "silence-clients": (silence_clients, 4, False), "unplug-clients": (unplug_clients, 1, False),
+    "occupy-memory": (occupy_memory, 3, False),
     "clock-ahead": (clock_jump(400 * 86400), 0.7, False),
     "clock-behind": (clock_jump(-3600), 0.7, False),
 }
@@ -181,7 +206,8 @@ SITE_FAULTS = {"lose-destination": (lose_destination, "destination"),
 def is_possible(w, name, nodes=()):
     expect(name in SITE_FAULTS or name in NODE_FAULTS, f"'{name}' is not a step")
     if name in SITE_FAULTS:
-        return SITE_FAULTS[name][1] not in w.faults and w.is_writable
+        is_too_large = name == "fill-store" and w.has_hosted  # filling it would take minutes
+        return SITE_FAULTS[name][1] not in w.faults and w.is_writable and not is_too_large
     if not all(node in w.nodes() and node not in w.faults and node not in w.lost for node in nodes):
         return False
     # The cluster promises to survive the loss of one copy, but not of the only one.

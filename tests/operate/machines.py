@@ -3,11 +3,10 @@
 
 The servers are those of tests/provision, with the packaged systemd unit. Two shortcuts keep a step
 cheap: the programs are copied instead of installed, and ssh is a script that enters the server's
-namespaces. All machines share /srv."""
+namespaces. All machines share /srv. The cluster and SSH use eth0, and eth1 leads to a separate
+network for clients."""
 import contextlib
-import json
 import os
-import re
 import shutil
 import struct
 import sys
@@ -15,6 +14,7 @@ import tempfile
 import uuid
 from pathlib import Path
 
+import releases
 from harness import ROOT, namespaces
 from harness.lab import expect
 from harness.upgrade.machine import Network, run
@@ -22,9 +22,9 @@ from harness.upgrade.machine import Network, run
 sys.path.insert(1, str(ROOT / "tests/provision"))
 from hosts import Host, on_all
 
-PROGRAMS = "cairnctl", "cairnutil", "cairnd", "cairn-dataplane", "cairn-redis", "cairn-host"
 HOME = Path("/srv/desk")
 DESTINATION = "/srv/share/backups"
+MANY_QUEUES = 32  # a driver starts with one queue for each CPU
 
 SSH = """#!/bin/sh
 while [ "$1" != -- ]; do [ "$1" != -G ] && shift || exit; done
@@ -41,11 +41,27 @@ exit $((code > 128 ? 255 : code))
 """
 
 
+class Switches(Network):
+    """br0 connects the servers' eth0, and br1 their eth1."""
+
+    def __init__(self):
+        super().__init__()
+        run("ip", "-n", self.name, "link", "add", "br1", "up", "address", "02:00:00:00:01:64",
+            "type", "bridge", "mcast_snooping", 0)
+
+    def plug(self, pid, port):
+        run("ip", "-n", self.name, "link", "add", f"m{pid}p{port}", "up", "master", f"br{port}",
+            "type", "veth", "peer", "name", f"eth{port}", "netns", pid,
+            "numrxqueues", MANY_QUEUES, "numtxqueues", MANY_QUEUES)
+
+
 class Server(Host):
     def __init__(self, directory, number, network):
         super().__init__(directory, number, network)
         os.symlink("/srv", f"{self.folder}/srv")
         self.second_address = f"10.77.0.{151 + number}"
+        self.client_address = f"10.79.0.{101 + number}"
+        self.queues = 1  # of eth0, after a boot
         self.disk = Path(f"/srv/disks/{self.name}")
         self.disk.mkdir(parents=True)
         self.clock = self.disk.with_suffix(".skew")
@@ -65,12 +81,6 @@ class Server(Host):
         return self.is_on() and f" {address}\n" in routes.read_text()
 
     def install(self):
-        unit = (ROOT / "mgmt/packaging/cairn.service.in").read_text()
-        unit = unit.replace("@bindir@", "/usr/bin").replace("@sysconfdir@", "/etc")
-        # The node starts once power_on has connected the network and the disk.
-        unit = re.sub(r"^\[Unit]$", "[Unit]\nConditionPathExists=/run/boot_id", unit, flags=re.M)
-        unit += "[Service]\nEnvironment=LD_PRELOAD=/srv/bin/libskew.so SKEW_FILE=/etc/skew\n"
-        self.write("/etc/systemd/system/cairn.service", unit)
         os.symlink(self.clock, self.path("/etc/skew"))
         # Booting then starts only the journal, and creates the standard directories.
         self.shell("cd /etc/systemd/system && for unit in /lib/systemd/system/*.target.wants/*; do "
@@ -78,15 +88,30 @@ class Server(Host):
                    '*) ln -sf /dev/null "${unit##*/}";; esac; done')
         self.write("/etc/sysusers.d/cairn.conf",
                    (ROOT / "mgmt/packaging/debian/cairn.sysusers").read_text())
-        self.shell("ln -sf /srv/bin/cairn* /usr/bin && systemd-sysusers && "
-                   "rm -rf /etc/cairn /var/lib/cairn .config && mkdir /etc/cairn /var/lib/cairn")
+        self.shell("systemd-sysusers && rm -rf /etc/cairn /var/lib/cairn .config && "
+                   "mkdir /etc/cairn /var/lib/cairn")
+        self.install_release(releases.CURRENT)
+
+    def release(self):
+        return Path(os.readlink(f"{self.folder}/upper/usr/bin/cairnd")).parent
+
+    def install_release(self, directory):
+        self.do(directory / "install.sh")
+
+    def set_queues(self, count):
+        self.do("ethtool", "-L", "eth0", "rx", count, "tx", count)
+
+    def set_available_memory(self, mib):
+        self.write("/run/meminfo", f"MemAvailable: {mib << 10} kB\n")
 
     def power_on(self, with_disk=True):
         is_new = self.process is None
         self.boot()
         if is_new:
             self.install()
+        self.set_queues(self.queues)
         self.shell(f"ip address add {self.second_address}/24 dev eth0 && "
+                   f"ip address add {self.client_address}/24 dev eth1 && "
                    f"echo {uuid.uuid4()} > /run/boot_id && "
                    "mount --bind /run/boot_id /proc/sys/kernel/random/boot_id" +
                    (f" && mount --bind {self.disk} /var/lib/cairn" if with_disk else ""))
@@ -99,8 +124,10 @@ class Server(Host):
             super().power_off()
 
     def switch_port(self, *command):
-        """Runs a command of iproute2, in which PORT is the switch's end of the server's cable."""
-        run(*(f"m{self.pid}p0" if word == "PORT" else word for word in command))
+        """Runs a command of iproute2, in which PORT and CLIENT_PORT are the switches' ends of the
+        server's cables."""
+        ports = {"PORT": f"m{self.pid}p0", "CLIENT_PORT": f"m{self.pid}p1"}
+        run(*(ports.get(word, word) for word in command))
 
     def connect(self):
         self.switch_port("ip", "link", "set", "PORT", "master", "br0")
@@ -117,7 +144,7 @@ class Server(Host):
         for pid in filter(str.isdigit, os.listdir("/proc")):
             with contextlib.suppress(OSError):
                 if (os.readlink(f"/proc/{pid}/ns/pid") == own and
-                        os.readlink(f"/proc/{pid}/exe") == f"/srv/bin/{program}"):
+                        os.path.basename(os.readlink(f"/proc/{pid}/exe")) == program):
                     found.append(int(pid))
         return found
 
@@ -132,28 +159,30 @@ class Server(Host):
         """Leaves the server off and blank, whatever state it is in."""
         self.power_off()
         run("sh", "-c", 'rm -rf "$0"/etc/cairn/* "$0"/etc/systemd/system/*.wants/cairn.service '
-            '"$0"/var/lib/cairn/* "$0"/var/log/journal/*', f"{self.folder}/upper")
+            '"$0"/var/lib/cairn/* "$0"/var/log/journal/* "$0"/var/cache/cairn-upgrade',
+            f"{self.folder}/upper")
         self.erase_disk()
 
-    def reset(self):
+    def reset(self, release=releases.CURRENT):
         self.erase()
         self.skew_clock(0)
         self.power_on()
+        if self.release() != release:
+            self.install_release(release)
 
 
 def prepare_desk(build, directory):
     namespaces.isolate()
     for name in "bin", "reachable":
         os.makedirs(f"{directory}/srv/{name}")
-    for name in PROGRAMS:  # copies, so that a build during the test does not disturb it
-        shutil.copy(f"{build}/mgmt/{name}", f"{directory}/srv/bin")
     shutil.copy(f"{build}/dataplane/client/libcairn.so", f"{directory}/srv/bin")
-    source = json.loads(Path(build, "meson-info/meson-info.json").read_text())["directories"]
-    shutil.copytree(f"{source['source']}/dataplane/client/python/cairn",
+    shutil.copytree(releases.source_of(build) / "dataplane/client/python/cairn",
                     f"{directory}/srv/python/cairn")
     run("cc", "-D_GNU_SOURCE", "-shared", "-fPIC", "-o", f"{directory}/srv/bin/libskew.so",
         ROOT / "tests/hosted/skew.c")
     run("mount", "--bind", f"{directory}/srv", "/srv")
+    releases.provide(build, releases.CURRENT)
+    releases.pack_current(build)
     Path("/srv/bin/ssh").write_text(SSH)
     Path("/srv/bin/ssh").chmod(0o755)
 
@@ -165,10 +194,11 @@ def machines(build, count):
     name = os.environ.get("CAIRN_TEST_RUN", "operate")  # see tests/runner/cleanup.py
     with tempfile.TemporaryDirectory(prefix=f"cairn-{name}-", dir="/var/tmp") as directory:
         prepare_desk(build, directory)
-        network = Network()
+        network = Switches()
         namespaces.enter_network(f"/run/netns/{network.name}")
         run("ip", "link", "set", "lo", "up")
         run("ip", "address", "add", "10.77.0.100/24", "dev", "br0")
+        run("ip", "address", "add", "10.79.0.100/24", "dev", "br1")
         servers = [Server(directory, number, network) for number in range(count)]
         try:
             yield {server.name: server for server in servers}

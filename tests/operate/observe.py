@@ -3,7 +3,7 @@
 
 An observer yields a fact, its value and the place where it was found. It omits what it cannot
 determine. False and absent are both None."""
-from commands import CLIENTS, SCHEDULE, SETTINGS
+from commands import CLIENTS, DATABASES, SCHEDULE, SETTINGS
 from machines import HOME
 from world import NODES
 
@@ -79,7 +79,7 @@ def key_file(w):
 def settings(w):
     for node in w.ctl("config", "get", "-o", "json").json().get("nodes", ()):
         for name in SETTINGS if node.get("settings") and node["name"] in w.serving() else ():
-            yield ("setting", node["name"], name), str(node["settings"][name]), node["name"]
+            yield ("setting", node["name"], name), str(node["settings"].get(name, "")), node["name"]
 
 
 def schedule(w):
@@ -90,6 +90,16 @@ def schedule(w):
             value = node.get(name) or None
             value = frozenset(value) if isinstance(value, list) else value
             yield ("schedule", name), value, node["name"]
+
+
+def databases(w):
+    report = w.is_writable and w.has_hosted and w.ctl("hosted", "list", "-o", "json").json()
+    listed = {database["name"]: database for database in report["databases"]} if report else {}
+    for name in DATABASES if report else ():
+        if name not in listed:
+            yield ("hosted", name), None, "hosted list"
+        elif listed[name]["phase"] == "ready":
+            yield ("hosted", name), str(listed[name]["port"]), "hosted list"
 
 
 def membership(w):
@@ -114,7 +124,7 @@ def membership(w):
 # The kinds of fact that each observer finds.
 OBSERVERS = {keys: {"key"}, credentials: {"credential"}, other_data: {"ttl", "log", "lease"},
              clients: {"client", "grant"}, key_file: {"keys"}, settings: {"setting"},
-             schedule: {"schedule"}}
+             schedule: {"schedule"}, databases: {"hosted"}}
 EVERYTHING = set().union(*OBSERVERS.values())
 
 

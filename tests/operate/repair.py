@@ -5,10 +5,12 @@ import time
 
 import claims
 import faults
+from commands import outsiders
 from execute import execute
 from harness.lab import note
 from model import ANY
 from observe import EVERYTHING, observe
+from releases import CURRENT
 from world import GRACE_ATTEMPTS, NODES
 
 REPAIR_SECONDS = 90
@@ -104,6 +106,9 @@ def repair(w):
     is_full = "store" in w.faults
     faults.undo(w, [part for part in w.faults if part != "store"])
     w.collect_jobs(wait=True)
+    for node in outsiders(w, False):  # a replacement needs the cluster's release
+        if w.is_upgraded() and w.servers[node].release() != CURRENT:
+            w.servers[node].install_release(CURRENT)
     results, end, attempts = {}, time.monotonic() + REPAIR_SECONDS, 0
     while True:
         claims.object_to_status(w)

@@ -1,13 +1,18 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tries the promises about backups by restoring them into a new cluster on a spare machine."""
+import re
 import shutil
+import signal
+import socket
 import subprocess
 import time
 from datetime import datetime
 
+import claims
 from machines import DESTINATION, HOME
 from observe import read_credentials, read_keys
-from world import DRILL
+from releases import CURRENT, PREVIOUS
+from world import DRILL, SETTINGS
 
 COPY = "/srv/share/copy"
 CONFIG = HOME / "drill"
@@ -60,26 +65,40 @@ def check_state(w, promise, start, end):
                       f"credential {fact[2]} {'works' if value else 'is denied'}, unlike then")
 
 
-def restore(w, promise, period, key, *options):
-    """A restore with only one of the backup keys may fail, but must not succeed with less.
-    Cairn also refuses to choose a backup from after most keys were deleted."""
+def drill_environment(key):
     shutil.rmtree(CONFIG, ignore_errors=True)
-    environment = {"CAIRN_CONFIG_DIR": CONFIG, "CAIRN_CONTEXT": None,
-                   "CAIRN_BACKUP_KEY": HOME / f"{key}.txt"}
-    result = w.ctl("cluster", "create", f"root@{DRILL}", "--from-backup", COPY, "--device", "udp:",
-                   *options, **environment)
+    return {"CAIRN_CONFIG_DIR": CONFIG, "CAIRN_CONTEXT": None,
+            "CAIRN_BACKUP_KEY": HOME / f"{key}.txt"}
+
+
+def end_drill(w, result, environment):
     if result.code == 0:
-        check_state(w, f"{promise}\n{result}\n", *period)
         if w.ctl("status", "-o", "json", **environment).json().get("addresses"):
             w.violate("backup", f"the restored cluster has the service address: {result}")
-        result = w.ctl("cluster", "destroy", "cairn", "--yes", **environment)
-        if result.code or w.servers[DRILL].is_configured():
-            w.violate("effect", f"the restored cluster is not destroyed: {result}")
-    elif key == "ab" and not (w.was_filled and "CAIRN-0435" in result.err):
-        w.violate("backup", f"{promise}, but the restore fails: {result}")
+        destroyed = w.ctl("cluster", "destroy", "cairn", "--yes", **environment)
+        if destroyed.code or w.servers[DRILL].is_configured():
+            w.violate("effect", f"the restored cluster is not destroyed: {destroyed}")
     if w.servers[DRILL].is_configured():
         w.servers[DRILL].reset()
     return "refused" if result.code else "restored"
+
+
+def is_excused(w, result):
+    """Cairn refuses to choose a backup from after most keys were deleted."""
+    return (w.was_filled or w.has_hosted) and "CAIRN-0435" in result.err
+
+
+def restore(w, promise, period, key, *options, release=CURRENT):
+    """A restore with only one of the backup keys, or with the previous cairnctl, may fail, but must
+    not succeed with less."""
+    environment = drill_environment(key)
+    result = w.ctl("cluster", "create", f"root@{DRILL}", "--from-backup", COPY, "--device", "udp:",
+                   *options, release=release, **environment)
+    if result.code == 0:
+        check_state(w, f"{promise}\n{result}\n", *period)
+    elif key == "ab" and release == CURRENT and not is_excused(w, result):
+        w.violate("backup", f"{promise}, but the restore fails: {result}")
+    return end_drill(w, result, environment)
 
 
 def list_copy(w):
@@ -88,7 +107,7 @@ def list_copy(w):
     return [b for b in listed.get("backups", ()) if b["complete"]], listed.get("periods", [])
 
 
-def restore_latest(w, key):
+def restore_latest(w, key, release=CURRENT):
     """The latest state is no older than the reported loss, or than anything that is listed."""
     status = w.ctl("backups", "status", "-o", "json")
     backups, periods = list_copy(w)
@@ -102,7 +121,7 @@ def restore_latest(w, key):
     if not promises:
         return None
     start, promise = max(promises)
-    return restore(w, promise, (start - TOLERANCE_SECONDS, time.time()), key)
+    return restore(w, promise, (start - TOLERANCE_SECONDS, time.time()), key, release=release)
 
 
 def restore_listed(w, kind, index):
@@ -118,3 +137,59 @@ def restore_listed(w, kind, index):
     if w.has_wrong_dates:
         period = 1, time.time()
     return restore(w, f"{listed} is listed as '{kind}'", period, "ab", "--until", listed)
+
+
+def await_later_backup(w):
+    """Gives a continuous backup the time to store one more write."""
+    def latest():
+        listed = w.ctl("backups", "list", DESTINATION, "-o", "json").json()
+        return max((seconds(period["to"]) for period in listed.get("periods", ())), default=None)
+
+    claims.check_status(w)
+    start = time.time()
+    while (found := latest()) and found < start and time.time() < start + 8:
+        time.sleep(0.5)
+
+
+def restore_interrupted(w, name, delay):
+    """The same command completes an interrupted restore, although the backups have continued."""
+    if not list_copy(w)[0]:
+        return None
+    environment = drill_environment("ab")
+    words = "cluster", "create", f"root@{DRILL}", "--from-backup", DESTINATION, "--device", "udp:"
+    first = w.ctl(*words, interrupt=(signal.Signals["SIG" + name], delay), **environment)
+    await_later_backup(w)
+    result = w.ctl(*words, **environment)
+    # Retention may have deleted the state that the first command began to restore.
+    is_deleted = re.search("CAIRN-0680.*has no backup as of", result.err)
+    if result.code == 0:
+        check_state(w, f"{first}\n{result}\n", 1, time.time())
+    elif not is_excused(w, result) and not is_deleted:
+        w.violate("backup", f"an interrupted restore cannot be repeated: {first}\n{result}")
+    return end_drill(w, result, environment)
+
+
+def object_to_host(server):
+    try:
+        socket.create_connection((server.address, 22), 2).close()
+    except ConnectionRefusedError:  # the machine responds, and has no real SSH server
+        pass
+    except OSError as error:
+        return f"{server.name} no longer responds at {server.address}: {error}"
+    return None
+
+
+def create_spare(w, release):
+    """A new cluster that shares the machine's NIC leaves the machine reachable, or is refused."""
+    server, environment = w.servers[DRILL], drill_environment("ab")
+    server.install_release(PREVIOUS if release == "previous" else CURRENT)
+    result = w.ctl("cluster", "create", f"root@{DRILL}", "--device", "af_xdp:eth0", "--addresses",
+                   "10.77.0.5/24", "--set=cluster.name=spare",
+                   *(f"--set={setting}" for setting in SETTINGS), **environment)
+    for path in HOME.glob("spare.*"):
+        path.unlink()
+    w.insist("access", lambda: (text := object_to_host(server)) and f"{text}\n{result}")
+    if result.code and release != "previous":
+        w.violate("exit", f"the cluster is not created: {result}")
+    server.reset()
+    return f"exit {result.code}"

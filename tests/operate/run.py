@@ -13,6 +13,7 @@ import time
 from pathlib import Path
 
 sys.path.insert(1, str(Path(__file__).resolve().parents[1]))
+import releases
 from draw import THEMES, Drawer
 from harness.lab import Failed, note
 from machines import machines
@@ -26,8 +27,8 @@ ENGINES = "hermes", "raft"
 class Run:
     """The life of one cluster."""
 
-    def __init__(self, servers, table, tolerated):
-        self.world = World(servers, table, self.on_violation)
+    def __init__(self, servers, tables, tolerated):
+        self.world = World(servers, tables[0], self.on_violation, tables[1])
         self.tolerated, self.script, self.noted = tolerated, [], {}
         self.needs_repair = False
 
@@ -112,6 +113,8 @@ def parse_arguments():
     parser.add_argument("--engine", choices=ENGINES,
                         help="default: Hermes for even seeds and Raft for odd ones")
     parser.add_argument("--omit", choices=THEMES, help="draw no steps of this theme")
+    parser.add_argument("--previous", type=os.path.abspath, metavar="BUILD_DIR",
+                        help="the previous release (default: built from the Git history)")
     parser.add_argument("--replay", type=Path, metavar="SCRIPT", help="run this script instead")
     parser.add_argument("--shorten", action="store_true",
                         help="after a failure, drop the steps that it does not need")
@@ -127,15 +130,20 @@ def main():
     script = args.replay and [line for line in map(str.strip, args.replay.read_text().splitlines())
                               if line and not line.startswith("#")]
     outcomes, failures = collections.Counter(), 0
+    needs_previous = not script or any("previous" in line.split() for line in script)
+    previous = needs_previous and (args.previous or releases.build_previous(args.build))
     with machines(args.build, 5) as servers:
-        table = Table("/srv/bin/cairnctl")
+        if previous:
+            releases.provide(previous, releases.PREVIOUS)
+        tables = (Table(releases.CURRENT / "cairnctl"),
+                  Table(releases.PREVIOUS / "cairnctl") if previous else None)
         for seed in range(args.seed, args.seed + args.seeds):
-            engine, run = args.engine or ENGINES[seed % 2], Run(servers, table, args.tolerate)
+            engine, run = args.engine or ENGINES[seed % 2], Run(servers, tables, args.tolerate)
             note(f"replaying {args.replay}" if script else f"seed {seed}, {engine}")
             lines = script or run.drawn(seed, engine, args.steps, args.omit)
             failure = run.play(lines, outcomes)
             if args.shorten and isinstance(failure, Violation):
-                run = shorten(lambda: Run(servers, table, args.tolerate), run, failure.claim)
+                run = shorten(lambda: Run(servers, tables, args.tolerate), run, failure.claim)
             if failure:
                 run.print_script(args.build)
                 failures += 1

@@ -1,8 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
 """Runs one line of a script, and then tries the claims.
 
-    create ENGINE [redis] [witness]  the first step: a cluster on node0, node1 and node2
+    create ENGINE [FEATURE...]       the first step: a cluster on node0, node1 and node2. The
+                                     features are redis, witness, hosted (space for databases),
+                                     previous (that release) and queues (NICs with many)
     cairnctl WORDS [&]               a command; with &, the following steps overlap it
+    previous WORDS                   a command of the previous release's cairnctl
     interrupt INT|KILL SECONDS WORDS a command that gets this signal
     invalid WORDS                    a command that must be refused
     FAULT [NODE...]                  a fault of faults.py
@@ -10,6 +13,11 @@
     repair                           the end of all faults, and the fixes that health prints
     restore latest a|b|ab            a restore of the latest state, with these backup keys
     restore time|from|to INDEX       a restore of an instant that backups list prints
+    restore previous                 a restore of the latest state by the previous cairnctl
+    restore interrupted SIGNAL SECONDS   a restore that gets this signal, and is repeated
+    spare current|previous           a new af_xdp: cluster on a spare machine with that release
+    install current|previous NODE    that release on a blank machine
+    tune NODE                        fewer queues for its NIC, until the next boot
     application KIND                 a call of application.py
     printed TEXT                     for regression scripts: the last command has printed this
 
@@ -27,11 +35,12 @@ import restores
 from application import PREFIX, Application
 from commands import COMMANDS, SETTINGS
 from harness.lab import expect, note
-from machines import HOME
+from machines import HOME, MANY_QUEUES
 from model import ANY
 from observe import EVERYTHING
+from releases import CURRENT, PREVIOUS
 from repair import repair
-from world import NODES
+from world import HOSTED_SETTINGS, NODES
 from world import SETTINGS as INITIAL_SETTINGS
 
 
@@ -41,13 +50,18 @@ def must(w, *words, **options):
 
 
 def create(w, engine, *features):
-    w.start()
-    w.has_gateway = "redis" in features
+    release = PREVIOUS if "previous" in features else CURRENT
+    for node in NODES:
+        w.servers[node].queues = MANY_QUEUES if "queues" in features else 1
+    w.start(release)
+    w.has_hosted = "hosted" in features
+    w.has_gateway = "redis" in features or w.has_hosted
+    settings = INITIAL_SETTINGS + (HOSTED_SETTINGS if w.has_hosted else ())
     w.witnesses = {NODES[2]} if "witness" in features else set()
     must(w, "cluster", "create", *(f"root@{node}" for node in NODES[:3]), "--device", "udp:",
-         "--engine", engine, *(f"--set={setting}" for setting in INITIAL_SETTINGS),
+         "--engine", engine, *(f"--set={setting}" for setting in settings),
          "--witnesses", len(w.witnesses), *(["--redis"] if w.has_gateway else []),
-         CAIRN_CONTEXT=None)
+         release=release, CAIRN_CONTEXT=None)
     # The ballast makes a full backup last a few seconds.
     must(w, "kv", "import", "-", "--retry",
          data="timed\tx\n" + "".join(f"ballast/{n}\t{n:0500}\n" for n in range(100)))
@@ -82,11 +96,13 @@ def call_application(w, kind):
     w.insist("application", claims.retrying(w, objection))
 
 
-def run_command(w, words, interrupt=None):
+def run_command(w, words, interrupt=None, release=CURRENT):
     # Without other faults in progress, only the command can be the cause of an outage.
     was_serving = w.is_writable and not w.jobs and not w.unfinished
-    result = w.last_result = execute.execute(w, words, interrupt)
-    expect(not re.search("CAIRN-070[1235]", result.err), f"the test's command is invalid: {result}")
+    serving, is_known = set(w.serving()), w.is_upgraded() and release == CURRENT
+    result = w.last_result = execute.execute(w, words, interrupt, release)
+    expect(not is_known or not re.search("CAIRN-070[1235]", result.err),
+           f"the test's command is invalid: {result}")
     for error in re.findall(r"error (CAIRN-.*)", result.err)[:1]:
         note(f"        {error}")
     if COMMANDS[w.table.parse(words).path].theme in ("data", "reports"):
@@ -95,6 +111,7 @@ def run_command(w, words, interrupt=None):
         claims.check_status(w)
     if was_serving and not result.was_interrupted:
         claims.check_still_serving(w, result)
+        claims.check_nodes_remain(w, result, serving)
     return f"exit {result.code}"
 
 
@@ -106,10 +123,37 @@ def inject_fault(w, name, nodes):
         claims.check_status_after_leases(w)
 
 
+def perform_restore(w, kind, *words):
+    if kind == "latest":
+        return restores.restore_latest(w, *words)
+    if kind == "previous":
+        return restores.restore_latest(w, "ab", PREVIOUS)
+    if kind == "interrupted":
+        return restores.restore_interrupted(w, words[0], float(words[1]))
+    return restores.restore_listed(w, kind, int(words[0]))
+
+
+def change_host(w, verb, words):
+    server = w.servers[words[-1]]
+    if not server.is_on() or server.name in w.faults:
+        return None
+    if verb == "tune":
+        server.try_do("ethtool", "-L", "eth0", "rx", 1, "tx", 1)  # fails while AF_XDP uses them
+    elif not server.is_configured() and not w.jobs:
+        server.install_release(PREVIOUS if words[0] == "previous" else CURRENT)
+    return "done"
+
+
 def perform(w, verb, words):
     """Returns a short description of the outcome, or None if the step was skipped."""
     if verb == "cairnctl" and words[-1] != "&":
         return run_command(w, words)
+    if verb == "previous":
+        return run_command(w, words, release=PREVIOUS)
+    if verb in ("install", "tune"):
+        return change_host(w, verb, words)
+    if verb == "spare":
+        return restores.create_spare(w, *words)
     if verb == "interrupt":
         return run_command(w, words[2:], (signal.Signals["SIG" + words[0]], float(words[1])))
     outcome = "done"
@@ -130,10 +174,7 @@ def perform(w, verb, words):
         expect(repair(w), "the cluster cannot be repaired")
         return outcome
     elif verb == "restore" and "destination" not in w.faults:
-        if words[0] == "latest":
-            outcome = restores.restore_latest(w, words[1])
-        else:
-            outcome = restores.restore_listed(w, words[0], int(words[1]))
+        outcome = perform_restore(w, *words)
     elif verb == "undo" and words[0] in w.faults:
         faults.undo(w, words)
     elif verb not in ("restore", "undo") and faults.is_possible(w, verb, words):

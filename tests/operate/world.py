@@ -11,6 +11,7 @@ from dataclasses import dataclass
 from harness.lab import note
 from machines import DESTINATION, HOME, Server, on_all
 from model import Model
+from releases import CURRENT, PREVIOUS
 
 NODES = "node0", "node1", "node2", "node3"
 DRILL = "node4"  # the machine for restores
@@ -21,6 +22,8 @@ SETTINGS = ("timers.heartbeat_us=100000", "timers.election_us=500000", "timers.l
             "timers.slow_ms=4000", "timers.slow_floor_us=500000", "memory.value_bytes=4MiB",
             "memory.keys_max=2048", "storage.wal_bytes=16MiB", "timers.hello_us=200000",
             "cluster.shards=2", "memory.hugepages=never")
+# Two hosted databases of 16 MiB fit into this memory only if their snapshots are in spill files.
+HOSTED_SETTINGS = ("memory.value_bytes=80MiB", "memory.keys_max=80000", "storage.wal_bytes=256MiB")
 COMMAND_SECONDS = 180
 # A report may lag behind the cluster. It is false once it has been wrong for this long, in this
 # many consecutive attempts. The count protects against a stalled machine.
@@ -52,8 +55,9 @@ class Result:
 
 
 class World:
-    def __init__(self, servers, table, on_violation):
+    def __init__(self, servers, table, on_violation, previous_table=None):
         self.servers, self.table, self.on_violation = servers, table, on_violation
+        self.previous_table = previous_table  # None without the previous release
         self.model = Model()
         self.environment = {"HOME": str(HOME), "PATH": "/srv/bin:/usr/sbin:/usr/bin",
                             "CAIRN_CONTEXT": "cairn", "CAIRN_BACKUP_KEY": f"{HOME}/ab.txt"}
@@ -68,7 +72,7 @@ class World:
         self.health = None  # the latest result of cairnctl health
         self.last_result = None  # of the administrator's commands
         self.members = {}  # by name, as last reported
-        self.is_writable = self.has_gateway = False
+        self.is_writable = self.has_gateway = self.has_hosted = False
         self.has_wrong_dates = False  # a node's clock has been wrong
         self.has_new_secrets = False  # the applications have the secrets of keys rotate --all
         self.was_filled = False  # the store has been full
@@ -76,8 +80,9 @@ class World:
         self.application = None
         self.count = 0
 
-    def start(self):
-        on_all(list(self.servers.values()), Server.reset)
+    def start(self, release=CURRENT):
+        on_all(list(self.servers.values()),
+               lambda server: server.reset(CURRENT if server.name == DRILL else release))
         for directory in HOME, os.path.dirname(DESTINATION):
             shutil.rmtree(directory, ignore_errors=True)
         HOME.mkdir()
@@ -102,12 +107,12 @@ class World:
         self.count += 1
         return self.count
 
-    def ctl(self, *words, data="", interrupt=None, **environment):
+    def ctl(self, *words, data="", interrupt=None, release=CURRENT, **environment):
         """Runs cairnctl. `interrupt` is a signal, and the seconds after which to send it."""
         words, start = [self.variables.get(word, str(word)) for word in words], time.time()
         environment = {k: str(v) for k, v in (self.environment | environment).items() if v}
         number, seconds = interrupt or (signal.SIGKILL, COMMAND_SECONDS)
-        with subprocess.Popen(["/srv/bin/cairnctl", *words], cwd=HOME, env=environment, text=True,
+        with subprocess.Popen([release / "cairnctl", *words], cwd=HOME, env=environment, text=True,
                               errors="replace", start_new_session=True, stdin=subprocess.PIPE,
                               stdout=subprocess.PIPE, stderr=subprocess.PIPE) as child:
             self.children.add(child)
@@ -167,6 +172,9 @@ class World:
     def nodes(self):
         """The machines that may be members."""
         return [node for node in NODES if self.model.allows(("member", node), True)]
+
+    def is_upgraded(self):
+        return all(self.servers[node].release() != PREVIOUS for node in self.nodes())
 
     def serving(self):
         """The endpoint of each data node that reported itself as serving, by name."""

@@ -2,6 +2,7 @@
 """release.py: earlier releases, built from this repository's history, once per build folder."""
 import fcntl
 import os
+import re
 import shutil
 import subprocess
 
@@ -21,6 +22,21 @@ def releases():
     with open(os.path.join(HERE, "releases.txt")) as f:
         lines = [line.strip().split(" ", 1) for line in f]
     return [(line[0], line[-1]) for line in lines if line[0] and not line[0].startswith("#")]
+
+
+def version_of(build_folder):
+    text = subprocess.check_output([f"{build_folder}/mgmt/cairnd", "--version"], text=True)
+    return re.search(r"\d+\.\d+\.\d+", text)[0]
+
+
+def previous(build_folder):
+    """The commit of the last release that is older than this build."""
+    def numbers(version):
+        return [int(part) for part in version.split(".")]
+
+    return [commit for commit, text in releases()
+            if (found := re.match(r"release (\d+\.\d+\.\d+)", text)) and
+            numbers(found[1]) < numbers(version_of(build_folder))][-1]
 
 
 def source(commit, folder):
@@ -50,6 +66,13 @@ def build(commit, beside):
     with open(top + ".lock", "w") as lock:  # another test may be building the same release
         fcntl.flock(lock, fcntl.LOCK_EX)
         return build_in(top, commit)
+
+
+def build_targets(commit, beside, *targets):
+    """Like build, and also builds these Ninja targets."""
+    out = build(commit, beside)
+    subprocess.run(["ninja", "-C", out, *targets], check=True, capture_output=True)
+    return out
 
 
 def build_in(top, commit):
