@@ -114,6 +114,9 @@ BANNED = {"strcpy": "use memcpy with a checked length", "strcat": "use snprintf"
           "rand": "seeds are parameters", "srand": "seeds are parameters",
           "random": "seeds are parameters", "drand48": "seeds are parameters",
           "atoi": "use strtol and check", "atol": "use strtol and check"}
+SETS_VARIABLES = {"setenv", "unsetenv", "putenv", "clearenv"}
+MAY_SET_VARIABLES = {"mgmt/cli/chosen.c", "mgmt/import/redis/rdb_server.c",
+                     "mgmt/kv/lease/lock_job.c"}
 # The operations in mgmt/backup take options and return a result. Only command handlers do these.
 COMMAND_CALLS = re.compile(r"(args|output|user)_\w+|ask_(sockets|cluster|command)|setenv|putenv"
                            r"|printf|vprintf|puts|putchar|perror|warnx?|errx?|syslog")
@@ -349,6 +352,8 @@ def check_calls(t, path, code):
             reason = "memory is given by the caller at start"
         elif low and name in CLOCKS and path not in MAY_CLOCK:
             reason = "time and chance are parameters"
+        elif folder == "mgmt" and name in SETS_VARIABLES and path not in MAY_SET_VARIABLES:
+            reason = "pass a value instead; only a new child process changes its environment"
         if reason:
             t.error(path, line_of(code, match.start()), f"{name}(): {reason}")
 

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "mgmt/cli/chosen.h"
 #include "mgmt/cli/hosts.h"
 #include "mgmt/cli/http_client.h"
 #include "mgmt/cli/lab_file.h"
@@ -69,7 +70,7 @@ static const char *named_socket(const struct ctl_call *call)
 	const char *path = args_option(call, "socket");
 
 	if (!path)
-		path = getenv("CAIRN_SOCKET");
+		path = chosen_cluster()->socket;
 	return path && *path ? path : NULL;
 }
 

@@ -6,6 +6,7 @@
 
 #include "mgmt/cli/access_error.h"
 #include "mgmt/cli/ask.h"
+#include "mgmt/cli/chosen.h"
 #include "mgmt/cli/ssh.h"
 #include "mgmt/os/saved_text.h"
 #include "mgmt/os/waiter.h"
@@ -122,6 +123,7 @@ void hosts_start(const char *host, const char *const *words, struct process *p)
 
 	ssh_command(program_invocation_name, host, words, argv);
 	p->options.program = "/proc/self/exe";
+	p->options.prepare = chosen_export;
 	process_launch(p, argv);
 	if (p->timeout_ms != 0)
 		p->end_ms += SSH_MS;

@@ -7,12 +7,13 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "mgmt/cli/chosen.h"
 #include "replication/core/types.h"
 
 int lab_file_dir(const struct ctl_call *call, char out[LAB_DIR_BYTES])
 {
 	const char *option = args_option(call, "dir");
-	const char *dir = option ? option : getenv("CAIRN_LAB_DIR");
+	const char *dir = option ? option : chosen_cluster()->lab;
 	char text[4096], path[8192], *real, *slash;
 
 	if (dir && *dir)

@@ -6,7 +6,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "mgmt/cli/output.h"
+#include "mgmt/cli/chosen.h"
 #include "mgmt/cli/pool.h"
 #include "mgmt/os/process.h"
 #include "replication/core/base.h"
@@ -21,14 +21,14 @@
 
 static struct {
 	char directory[32];
-	const char *before; /* CAIRN_SSH before ssh_share changed it, or "" */
+	const char *before; /* the SSH command before ssh_share changed it, or "" */
 	pid_t cleaner;	    /* 0 before ssh_share, and negative if that failed */
 	int lifeline;	    /* the cleaner's input, which ends with this process */
 } shared = { .directory = "/tmp/cairn-ssh-XXXXXX" };
 
 const char *ssh_user_command(void)
 {
-	const char *ssh = shared.before ? shared.before : getenv("CAIRN_SSH");
+	const char *ssh = shared.before ? shared.before : chosen_cluster()->ssh;
 
 	return ssh && *ssh ? ssh : NULL;
 }
@@ -96,7 +96,6 @@ static void await_cleaner(void)
 
 void ssh_share(void)
 {
-	char *command;
 	int ends[2];
 
 	if (shared.cleaner != 0 || !mkdtemp(shared.directory))
@@ -113,14 +112,11 @@ void ssh_share(void)
 	}
 	(void)atexit(await_cleaner);
 	/* ssh uses the first value of an option, so those in CAIRN_SSH take precedence. */
-	if (asprintf(&command,
-		     "%s -o ControlMaster=auto -o ControlPath=%s/%%C -o ControlPersist=60 "
-		     "-o ConnectTimeout=60 -o ServerAliveInterval=20",
-		     user_command(), shared.directory) < 0)
-		output_no_memory();
-	shared.before = strdup(ssh_user_command() ? ssh_user_command() : "");
-	setenv("CAIRN_SSH", command, 1);
-	free(command);
+	shared.before = ssh_user_command() ? ssh_user_command() : "";
+	chosen_cluster()->ssh =
+		pool_text("%s -o ControlMaster=auto -o ControlPath=%s/%%C -o ControlPersist=60 "
+			  "-o ConnectTimeout=60 -o ServerAliveInterval=20",
+			  user_command(), shared.directory);
 }
 
 void ssh_disconnect(void)
@@ -133,15 +129,14 @@ void ssh_disconnect(void)
 
 const char *ssh_suspend_sharing(void)
 {
-	const char *now = getenv("CAIRN_SSH"), *saved = pool_text("%s", now ? now : "");
-	const char *ssh = user_command();
+	const char *saved = chosen_cluster()->ssh, *ssh = user_command();
 
 	/* Unlike -o, -S also overrides a ControlPath that precedes it. */
-	setenv("CAIRN_SSH", pool_text("%s%s", ssh, is_openssh(ssh) ? " -S none" : ""), 1);
+	chosen_cluster()->ssh = pool_text("%s%s", ssh, is_openssh(ssh) ? " -S none" : "");
 	return saved;
 }
 
 void ssh_resume_sharing(const char *saved)
 {
-	setenv("CAIRN_SSH", saved, 1);
+	chosen_cluster()->ssh = saved;
 }

@@ -11,7 +11,10 @@
 #define SSH_WORDS_MAX 16u
 #define SSH_ARGV_MAX  (SSH_WORDS_MAX + 4u)
 
-/* Fills argv with the command that runs `cairnctl WORDS` on the host, or here if host is NULL. */
+/*
+ * Fills argv with the command that runs `cairnctl WORDS` on the host, or here if host is NULL.
+ * Start it with chosen_export.
+ */
 void ssh_command(const char *cairnctl, const char *host, const char *const *words,
 		 const char *argv[SSH_ARGV_MAX]);
 
@@ -22,7 +25,7 @@ void ssh_command(const char *cairnctl, const char *host, const char *const *word
 bool ssh_may_share(const char *host);
 
 /*
- * Makes later commands share their connections, by adding options to CAIRN_SSH. The connections
+ * Makes later commands share their connections, by adding options to the SSH command. The connections
  * close when this process ends, even by a signal. Further calls have no effect.
  */
 void ssh_share(void);

@@ -10,6 +10,7 @@
 
 #include "dataplane/client/handle/direct.h"
 #include "mgmt/cli/ask.h"
+#include "mgmt/cli/chosen.h"
 #include "mgmt/cli/user.h"
 #include "mgmt/kv/kv_endpoints.h"
 #include "mgmt/kv/kv_guard.h"
@@ -221,6 +222,21 @@ static void keep_only(const char *endpoints, uint64_t node, char out[KV_ENDPOINT
 		 end);
 }
 
+static int connect_target(const struct kv_options *k, const struct cairn_options *options,
+			  struct kv_target *t)
+{
+	struct cairn *c;
+	int rc = k->credential ? direct_connect(options, k->credential, &c)
+			       : direct_connect_as(options, chosen_cluster()->credential, &c);
+
+	if (rc)
+		return rc;
+	if (k->session_ttl_ns != 0)
+		return direct_session_adopt(c, k->session_ttl_ns, options->error, &t->session);
+	t->client = c;
+	return 0;
+}
+
 int kv_open(const struct kv_options *k, struct kv_target *ret_target, struct feedback *o)
 {
 	char error[CAIRN_ERROR_BYTES] = "", only[KV_ENDPOINTS_BYTES];
@@ -242,9 +258,7 @@ int kv_open(const struct kv_options *k, struct kv_target *ret_target, struct fee
 		keep_only(k->endpoints, k->server, only);
 		options.endpoints = only;
 	}
-	uint64_t ttl_ns = k->session_ttl_ns;
-	int rc = ttl_ns ? direct_session_open(&options, k->credential, ttl_ns, &t.session)
-			: direct_connect(&options, k->credential, &t.client);
+	int rc = connect_target(k, &options, &t);
 
 	if (rc == -ELIBACC || (rc && strstr(error, "credential ") == error))
 		return feedback_fail(o, CTL_EXIT_DENIED, "CAIRN-0407", NULL, "%s", error);
@@ -272,7 +286,7 @@ static int open_target(const struct ctl_call *call, uint32_t operations_max,
 	if (!rc && args_option(call, "lease"))
 		rc = kv_lease_id(args_option(call, "lease"), &lease);
 	if (!k.endpoints)
-		k.endpoints = getenv("CAIRN_ENDPOINTS");
+		k.endpoints = chosen_cluster()->endpoints;
 	if (!rc && (!k.endpoints || !*k.endpoints)) {
 		rc = kv_endpoints(call, buffer);
 		k.endpoints = buffer;

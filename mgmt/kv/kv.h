@@ -52,7 +52,7 @@ static inline void kv_check_credential(struct kv_target *t)
 
 struct kv_options {
 	const char *endpoints;
-	const char *credential; /* NULL for that of CAIRN_KEY */
+	const char *credential; /* a node's local one, or NULL for that of chosen_cluster() */
 	uint32_t operations_max;
 	uint32_t server; /* the only one to use, or CAIRN_ANY_SERVER */
 	uint64_t timeout_ns;

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 
 #include "mgmt/cli/ask.h"
+#include "mgmt/cli/chosen.h"
 #include "mgmt/cli/local_node.h"
 #include "mgmt/lab/lab_keys.h"
 
@@ -21,9 +22,7 @@ void kv_endpoints_preset(const char *endpoints)
 
 const char *kv_endpoints_credential(void)
 {
-	const char *chosen = getenv("CAIRN_KEY");
-
-	return credential[0] && !(chosen && chosen[0]) ? credential : NULL;
+	return credential[0] && !chosen_cluster()->credential ? credential : NULL;
 }
 
 const char *kv_endpoints_hint(void)
@@ -37,8 +36,7 @@ const char *kv_endpoints_hint(void)
 /* Return true if this machine runs a node, or CAIRN_SOCKET is set. */
 static bool has_daemon(void)
 {
-	const char *socket = getenv("CAIRN_SOCKET");
-	bool found = socket && *socket;
+	bool found = chosen_cluster()->socket != NULL;
 	glob_t sockets;
 
 	if (!found && glob(CTL_RUNTIME_DEFAULT "/*/" CTL_SOCKET_NAME, 0, NULL, &sockets) == 0) {
@@ -154,14 +152,14 @@ int kv_endpoints(const struct ctl_call *call, char out[KV_ENDPOINTS_BYTES])
 
 int kv_endpoints_print(const struct ctl_call *call)
 {
-	const char *endpoints = getenv("CAIRN_ENDPOINTS"), *host = getenv("CAIRN_HOST");
+	const char *endpoints = chosen_cluster()->endpoints, *host = chosen_cluster()->host;
 	char found[KV_ENDPOINTS_BYTES];
 
-	if (!endpoints || !*endpoints) {
+	if (!endpoints) {
 		int rc;
 
 		/* Other commands would address that host's cluster, and not a local one. */
-		if (host && *host)
+		if (host)
 			return output_fail(
 				CTL_EXIT_USAGE, "CAIRN-0412",
 				"set CAIRN_ENDPOINTS, or unset CAIRN_HOST",
@@ -179,7 +177,7 @@ int kv_endpoints_print(const struct ctl_call *call)
 		return output_json("cairn.endpoints/1",
 				   json_pack("{s:s?, s:s?, s:s*}", "endpoints", endpoints,
 					     "local_credential", local, "credential",
-					     local ? local : getenv("CAIRN_KEY")));
+					     local ? local : chosen_cluster()->credential));
 	puts(endpoints);
 	return output_flush();
 }

@@ -11,6 +11,7 @@
 
 #include "dataplane/auth/secret_file.h"
 #include "mgmt/cli/ask.h"
+#include "mgmt/cli/chosen.h"
 #include "mgmt/cli/hosts.h"
 #include "mgmt/cli/http_client.h"
 #include "mgmt/common/deletion_event.h"
@@ -29,7 +30,7 @@ void kv_event_use_hosts(const char *hosts)
 
 static void add_author(struct deletion_event *e, const struct ctl_call *call)
 {
-	const char *path = getenv("CAIRN_KEY"), *sudo = getenv("SUDO_USER");
+	const char *path = chosen_cluster()->credential, *sudo = getenv("SUDO_USER");
 	const struct passwd *user = getpwuid(getuid());
 	char host[HOST_NAME_MAX + 1] = "", error[256];
 	struct credential credential;
@@ -38,7 +39,7 @@ static void add_author(struct deletion_event *e, const struct ctl_call *call)
 	const char *login = sudo ? sudo : user ? user->pw_name : pool_text("%u", getuid());
 
 	deletion_event_add(e, call->by ? call->by : pool_text("%.32s@%.32s", login, host));
-	if (path && *path && secret_file_credential(path, &credential, error, sizeof(error)) == 0)
+	if (path && secret_file_credential(path, &credential, error, sizeof(error)) == 0)
 		deletion_event_add(e, pool_text(" (credential %s)", credential.name));
 	explicit_bzero(&credential, sizeof(credential));
 }

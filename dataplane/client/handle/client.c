@@ -4,6 +4,7 @@
 #include "dataplane/client/core/log/clog.h"
 #include "dataplane/client/core/pacing.h"
 #include "dataplane/client/handle/client_priv.h"
+#include "dataplane/client/handle/credential_file.h"
 #include "dataplane/client/handle/direct.h"
 #include "dataplane/client/handle/local_limit.h"
 #include "replication/core/expiry/lease_record.h"
@@ -235,13 +236,8 @@ static uint64_t failover_ns(const struct cairn_options *o, uint64_t retransmit_n
 	return min_u64(o->failover_ns, 3600 * NS_PER_S);
 }
 
-int cairn_connect(const struct cairn_options *options, struct cairn **ret)
-{
-	return direct_connect(options, NULL, ret);
-}
-
-int direct_connect(const struct cairn_options *options, const char *local_credential,
-		   struct cairn **ret)
+static int open_handle(const struct cairn_options *options, const char *credential, bool is_local,
+		       struct cairn **ret)
 {
 	char ignored[CAIRN_ERROR_BYTES];
 	char *error = options->error ? options->error : ignored;
@@ -274,7 +270,7 @@ int direct_connect(const struct cairn_options *options, const char *local_creden
 	config.away_ns = AWAY_NS;
 	config.follow_leaders = config.merge_reads = true;
 	config.find_peers = may_find(c, config.failover_ns);
-	config.find_nearest = config.find_peers && !options->preferred_server && !local_credential;
+	config.find_nearest = config.find_peers && !options->preferred_server && !is_local;
 	config.queue_ns = CONGESTION_QUEUE_NS;
 	c->place_count = c->server_count + (config.find_peers ? NODES_MAX : 0);
 	config.server_count = c->place_count;
@@ -289,7 +285,7 @@ int direct_connect(const struct cairn_options *options, const char *local_creden
 	if (!status)
 		status = datagrams_open(c);
 	if (!status)
-		status = credential_file_open(c, local_credential, error);
+		status = credential_file_use(c, credential, is_local, error);
 	if (status) {
 		if (!error[0])
 			local_limit_describe(error, "a handle", status);
@@ -304,6 +300,24 @@ int direct_connect(const struct cairn_options *options, const char *local_creden
 fail:
 	cairn_close(c);
 	return status;
+}
+
+int direct_connect_as(const struct cairn_options *options, const char *credential,
+		      struct cairn **ret)
+{
+	return open_handle(options, credential, false, ret);
+}
+
+int direct_connect(const struct cairn_options *options, const char *local_credential,
+		   struct cairn **ret)
+{
+	return local_credential ? open_handle(options, local_credential, true, ret)
+				: direct_connect_as(options, secure_getenv("CAIRN_KEY"), ret);
+}
+
+int cairn_connect(const struct cairn_options *options, struct cairn **ret)
+{
+	return direct_connect(options, NULL, ret);
 }
 
 /*

@@ -151,12 +151,7 @@ void server_list_poll(struct cairn *c);
 /* Makes a new handle join this cluster, with the nodes that the process knows. 0 has no effect. */
 void server_list_join(struct cairn *c, uint64_t cluster);
 
-/*
- * credential_file_open loads `local_path` or, if that is NULL, the file that CAIRN_KEY names. It
- * returns 0 or a negative errno, and may describe the failure in `error`. credential_file_poll
- * adopts changed secrets, and keeps the old ones while the file is invalid.
- */
-int credential_file_open(struct cairn *c, const char *local_path, char *error);
+/* Adopts changed secrets, and keeps the old ones while the file is invalid. */
 void credential_file_poll(struct cairn *c);
 void credential_file_close(struct cairn *c);
 

@@ -107,12 +107,6 @@ int credential_file_use(struct cairn *c, const char *path, bool local, char *err
 	return load(c, error);
 }
 
-int credential_file_open(struct cairn *c, const char *local_path, char *error)
-{
-	return credential_file_use(c, local_path ? local_path : secure_getenv("CAIRN_KEY"),
-				   local_path != NULL, error);
-}
-
 void credential_file_accelerate(struct cairn *c)
 {
 	void *old = c->credential.memory;

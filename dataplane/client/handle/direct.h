@@ -16,10 +16,16 @@
 int direct_connect(const struct cairn_options *options, const char *local_credential,
 		   struct cairn **ret);
 
-/* Likewise for cairn_session_open. */
+/* Like cairn_connect, with this credential file instead of CAIRN_KEY. NULL means none. */
+int direct_connect_as(const struct cairn_options *options, const char *credential,
+		      struct cairn **ret);
+
+/*
+ * Like cairn_session_open, with a new handle and a valid TTL. The session owns the handle, and a
+ * failure closes it. `error` has CAIRN_ERROR_BYTES.
+ */
 struct cairn_session;
-int direct_session_open(const struct cairn_options *options, const char *local_credential,
-			uint64_t ttl_ns, struct cairn_session **ret);
+int direct_session_adopt(struct cairn *c, uint64_t ttl_ns, char *error, struct cairn_session **ret);
 
 /* Prepares a handle without leases for sessions and observers. Returns NULL without memory. */
 struct lease_client *direct_sessions(struct cairn *c);

@@ -366,22 +366,10 @@ static int adopt(struct cairn *c, uint64_t ttl_ns, struct cairn_session **ret)
 	return rc;
 }
 
-int direct_session_open(const struct cairn_options *options, const char *local_credential,
-			uint64_t ttl_ns, struct cairn_session **ret)
+int direct_session_adopt(struct cairn *c, uint64_t ttl_ns, char *error, struct cairn_session **ret)
 {
-	char ignored[CAIRN_ERROR_BYTES], *error = options->error ? options->error : ignored;
-	struct cairn *c;
-	int rc;
+	int rc = adopt(c, ttl_ns, ret);
 
-	if (!is_valid_ttl(ttl_ns)) {
-		snprintf(error, CAIRN_ERROR_BYTES, "ttl_ns %llu: must be from 1 second to 365 days",
-			 (unsigned long long)ttl_ns);
-		return -EINVAL;
-	}
-	rc = known_nodes_connect(options, local_credential, &c);
-	if (rc)
-		return rc;
-	rc = adopt(c, ttl_ns, ret);
 	if (rc) {
 		local_limit_describe(error, "a session", rc);
 		cairn_close(c);
@@ -392,7 +380,17 @@ int direct_session_open(const struct cairn_options *options, const char *local_c
 int cairn_session_open(const struct cairn_options *options, uint64_t ttl_ns,
 		       struct cairn_session **ret)
 {
-	return direct_session_open(options, NULL, ttl_ns, ret);
+	char ignored[CAIRN_ERROR_BYTES], *error = options->error ? options->error : ignored;
+	struct cairn *c;
+	int rc;
+
+	if (!is_valid_ttl(ttl_ns)) {
+		snprintf(error, CAIRN_ERROR_BYTES, "ttl_ns %llu: must be from 1 second to 365 days",
+			 (unsigned long long)ttl_ns);
+		return -EINVAL;
+	}
+	rc = known_nodes_connect(options, NULL, &c);
+	return rc ? rc : direct_session_adopt(c, ttl_ns, error, ret);
 }
 
 static void request_lease(struct cairn_session *s)

@@ -9,6 +9,7 @@
 #include "mgmt/backup/destination/store.h"
 #include "mgmt/common/config.h"
 #include "mgmt/kv/kv.h"
+#include "mgmt/os/process.h"
 
 struct backup_origin {
 	uint64_t cluster;
@@ -18,6 +19,7 @@ struct backup_origin {
 	const char *config;	   /* the path of that node's configuration file */
 	const char *endpoints, *credential;
 	const char *const *export; /* for another host: a command that prints a backup */
+	struct process_options export_options;
 
 	/* Returns the cluster's settings and secrets as of now, or NULL after a failure. */
 	const json_t *(*describe)(const struct backup_origin *origin, struct feedback *o);

@@ -7,6 +7,7 @@
 #include "mgmt/cairnctl/backups/backups_priv.h"
 #include "mgmt/cairnctl/provision/step.h"
 #include "mgmt/cli/ask.h"
+#include "mgmt/cli/chosen.h"
 #include "mgmt/cli/ssh.h"
 #include "mgmt/common/backup_clock.h"
 #include "mgmt/kv/kv_endpoints.h"
@@ -103,7 +104,7 @@ int backups_open_host(struct fleet_host *host, const json_t *status,
 
 	*run->origin = (struct backup_origin) { strtoull(ask_text(host->response, "cluster", ""),
 							 NULL, 16),
-						backup_origin_is_upgraded(status), .export = argv,
+						backup_origin_is_upgraded(status), .export = argv, .export_options.prepare = chosen_export,
 						.describe = describe_host, .context = host };
 	return rc;
 }

@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "mgmt/cairnctl/provision/step.h"
+#include "mgmt/cli/chosen.h"
 #include "mgmt/cli/pool.h"
 #include "mgmt/cli/user.h"
 #include "mgmt/kv/kv_endpoints.h"
@@ -62,14 +63,16 @@ static void build_arguments(const struct ctl_call *call, struct bench_command *c
 	*word = NULL;
 }
 
-static void set_environment(const struct ctl_call *call)
+static void choose_for_child(const struct ctl_call *call)
 {
+	struct chosen *c = chosen_cluster();
+
 	if (kv_endpoints_credential())
-		setenv("CAIRN_KEY", kv_endpoints_credential(), 1);
+		c->credential = kv_endpoints_credential();
 	/* cairn-bench runs `cairnctl status`, which must find the same cluster. */
 	if (args_option(call, "dir"))
-		setenv("CAIRN_LAB_DIR", args_option(call, "dir"), 1);
-	unsetenv("CAIRN_HOST");
+		c->lab = args_option(call, "dir");
+	c->host = NULL;
 }
 
 /* The credential stays in memory, so that it never reaches this machine's disk. */
@@ -78,7 +81,7 @@ static int receive_credential(void)
 	uint32_t unused;
 	const char *text = pool_read(user_open("-", &unused));
 
-	unsetenv("CAIRN_KEY");
+	chosen_cluster()->credential = NULL;
 	if (text && !text[0])
 		return CTL_EXIT_OK;
 	int fd = text ? memfd_create("credential", MFD_CLOEXEC) : -1;
@@ -86,19 +89,18 @@ static int receive_credential(void)
 	if (fd < 0 || fchmod(fd, 0600) < 0 || dprintf(fd, "%s", text) < 0)
 		return output_fail(CTL_EXIT_FAILED, "CAIRN-0914", NULL,
 				   "cannot read the credential: %s", strerror(errno));
-	setenv("CAIRN_KEY", pool_text("/proc/%d/fd/%d", (int)getpid(), fd), 1);
+	chosen_cluster()->credential = pool_text("/proc/%d/fd/%d", (int)getpid(), fd);
 	return CTL_EXIT_OK;
 }
 
 /* If memory runs out, the kernel must kill the benchmark rather than the node. */
-static int raise_oom_score(const void *unused)
+static int prepare_child(const void *unused)
 {
 	int score = open("/proc/self/oom_score_adj", O_WRONLY | O_CLOEXEC);
 
-	(void)unused;
 	if (score >= 0)
 		(void)!write(score, "1000", 4);
-	return 0;
+	return chosen_export(unused);
 }
 
 /* With --host, only the stdio streams reach the user, so the child cannot inherit descriptors. */
@@ -133,7 +135,7 @@ static int run_child(const struct bench_command *c)
 	/* The load must stop when the user interrupts cairnctl or the connection breaks. */
 	struct process_options options = { .program = c->program,
 					   .death_signal = SIGKILL,
-					   .prepare = raise_oom_score };
+					   .prepare = prepare_child };
 	int out[2] = { -1, -1 }, error[2] = { -1, -1 }, status;
 	pid_t child;
 
@@ -158,7 +160,7 @@ int bench_start(const struct ctl_call *call)
 {
 	struct bench_command c = { 0 };
 	const char *named = args_option(call, "endpoints");
-	const char *endpoints = named ? named : getenv("CAIRN_ENDPOINTS");
+	const char *endpoints = named ? named : chosen_cluster()->endpoints;
 
 	/* A restricted SSH key cannot pass --endpoints. */
 	if (args_option(call, "device") && !named)
@@ -173,7 +175,7 @@ int bench_start(const struct ctl_call *call)
 	if (rc)
 		return rc;
 	build_arguments(call, &c);
-	set_environment(call);
+	choose_for_child(call);
 	int status = run_child(&c);
 
 	if (status == -ENOENT || status == -EACCES ||

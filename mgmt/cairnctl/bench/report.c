@@ -10,6 +10,7 @@
 #include "mgmt/cairnctl/bench/bench.h"
 #include "mgmt/cairnctl/bench/report_priv.h"
 #include "mgmt/cli/change.h"
+#include "mgmt/cli/chosen.h"
 #include "mgmt/cli/hosts.h"
 #include "mgmt/cli/lab_file.h"
 #include "mgmt/common/version.h"
@@ -226,10 +227,10 @@ static int find_cluster(struct report *r)
 	r->admin.name = hosts_name(ask_text(r->status, "socket", ""));
 	r->is_lab = !args_option(r->call, "hosts") && lab_file_exists(lab);
 	/* Child processes must find the same cluster. */
-	unsetenv("CAIRN_HOST");
+	chosen_cluster()->host = NULL;
 	if (r->is_lab) {
-		setenv("CAIRN_LAB_DIR", lab, 1);
-		unsetenv("CAIRN_CONTEXT");
+		chosen_cluster()->lab = pool_text("%s", lab);
+		chosen_cluster()->context = NULL;
 	}
 	rc = check_nodes(r);
 	rc = rc ? rc : check_space(r);

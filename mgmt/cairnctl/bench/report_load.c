@@ -6,6 +6,7 @@
 #include "mgmt/cairnctl/bench/bottleneck.h"
 #include "mgmt/cairnctl/bench/report_priv.h"
 #include "mgmt/cairnctl/provision/step.h"
+#include "mgmt/cli/chosen.h"
 #include "mgmt/cli/sweep_plan.h"
 #include "mgmt/kv/kv_signal.h"
 #include "mgmt/os/clock.h"
@@ -50,7 +51,7 @@ static void start_client(const struct report *r, size_t index, const char *const
 		must(n + 1 < WORDS_MAX);
 		argv[n++] = *words;
 	}
-	*c = (struct process) { .input = r->credential };
+	*c = (struct process) { .input = r->credential, .options.prepare = chosen_export };
 	process_launch(c, argv);
 }
 

@@ -10,6 +10,7 @@
 #include "mgmt/cairnctl/context/target.h"
 #include "mgmt/cli/access_error.h"
 #include "mgmt/cli/ask.h"
+#include "mgmt/cli/chosen.h"
 #include "mgmt/cli/pool.h"
 #include "mgmt/cli/ssh.h"
 #include "mgmt/cli/user.h"
@@ -149,7 +150,7 @@ int context_command_set(const struct ctl_call *call)
 
 int context_command_export(const struct ctl_call *call)
 {
-	const char *name = call->argument_count ? call->argument[0] : getenv("CAIRN_CONTEXT"),
+	const char *name = call->argument_count ? call->argument[0] : chosen_cluster()->context,
 		   *credential;
 	json_t *context;
 

@@ -14,6 +14,7 @@
 
 #include "mgmt/cairnctl/context/shared_hosts.h"
 #include "mgmt/cli/ask.h"
+#include "mgmt/cli/chosen.h"
 #include "mgmt/cli/hosts.h"
 #include "mgmt/cli/members.h"
 #include "mgmt/cli/pool.h"
@@ -170,8 +171,8 @@ int context_load(const char *name, json_t **ret_context)
 
 void context_use_ssh(const json_t *context)
 {
-	if (!process_variable("CAIRN_SSH", NULL) && ask_text(context, "ssh", NULL))
-		setenv("CAIRN_SSH", ask_text(context, "ssh", ""), 1);
+	if (!chosen_cluster()->ssh && ask_text(context, "ssh", "")[0])
+		chosen_cluster()->ssh = pool_text("%s", ask_text(context, "ssh", ""));
 }
 
 void context_set_in_use(json_t *context)
@@ -405,7 +406,7 @@ void context_try_endpoints(json_t *context)
 {
 	const char *endpoints = ask_text(context, "endpoints", "");
 	const char *credential = context_credential(context);
-	struct process probe = { .timeout_ms = ANSWER_MS * 4ull };
+	struct process probe = { .timeout_ms = ANSWER_MS * 4ull, .options.prepare = chosen_export };
 	char self[512];
 	int code = PROCESS_NOT_STARTED;
 

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "mgmt/cairnctl/context/route.h"
 
-#include <stdlib.h>
 #include <string.h>
 
 #include "mgmt/cairnctl/context/context.h"
@@ -15,6 +14,7 @@
 #include "mgmt/cli/ask.h"
 #include "mgmt/cli/backup_argument.h"
 #include "mgmt/cli/catalog.h"
+#include "mgmt/cli/chosen.h"
 #include "mgmt/cli/hosts.h"
 #include "mgmt/cli/members.h"
 #include "mgmt/cli/pool.h"
@@ -22,7 +22,6 @@
 #include "mgmt/kv/kv_endpoints.h"
 #include "mgmt/kv/kv_event.h"
 #include "mgmt/os/clock.h"
-#include "mgmt/os/process.h"
 
 static bool is_about_members(const struct ctl_call *call)
 {
@@ -193,15 +192,15 @@ static int run_on_all(struct ctl_call *call, json_t *context)
 
 static int run_in_context(struct ctl_call *call, json_t *context, enum target_need need)
 {
+	struct chosen *c = chosen_cluster();
+	bool is_direct = json_is_true(json_object_get(context, "direct")) || c->credential;
 	json_t *sockets;
 
-	if (need == NEED_ENDPOINTS &&
-	    (json_is_true(json_object_get(context, "direct")) ||
-	     process_variable("CAIRN_KEY", NULL) || !remote_scope_is_possible(call))) {
+	if (need == NEED_ENDPOINTS && (is_direct || !remote_scope_is_possible(call))) {
 		kv_endpoints_preset(ask_text(context, "endpoints", ""));
 		kv_event_use_hosts(context_hosts(context));
-		if (!process_variable("CAIRN_KEY", NULL) && context_credential(context))
-			setenv("CAIRN_KEY", context_credential(context), 1);
+		if (!c->credential)
+			c->credential = context_credential(context);
 		return call->command->run(call);
 	}
 	int rc = hosts_sockets(context_hosts(context), &sockets);

@@ -9,6 +9,7 @@
 #include "mgmt/cairnctl/remote/remote.h"
 #include "mgmt/cli/access_error.h"
 #include "mgmt/cli/ask.h"
+#include "mgmt/cli/chosen.h"
 #include "mgmt/cli/effect.h"
 #include "mgmt/cli/lab_file.h"
 #include "mgmt/cli/local_node.h"
@@ -94,11 +95,23 @@ static bool can_use(const struct ctl_call *call, const struct source *s)
 
 /* ---- sources --------------------------------------------------------------------------------- */
 
+/* Returns the field of the chosen cluster that corresponds to the source's variable. */
+static const char **field_of(enum source_kind kind)
+{
+	struct chosen *c = chosen_cluster();
+	const char **const fields[] = {
+		[SOURCE_CONTEXT] = &c->context,	    [SOURCE_HOST] = &c->host,
+		[SOURCE_ENDPOINTS] = &c->endpoints, [SOURCE_SOCKET] = &c->socket,
+		[SOURCE_LAB] = &c->lab,
+	};
+
+	must(kind >= SOURCE_CONTEXT && kind <= SOURCE_LAB);
+	return fields[kind];
+}
+
 static const char *variable(enum source_kind kind)
 {
-	const char *value = getenv(source_variable(kind));
-
-	return value && *value ? pool_text("%s", value) : NULL;
+	return *field_of(kind);
 }
 
 static void add(struct sources *s, enum source_kind kind, enum source_origin origin,
@@ -188,20 +201,18 @@ static bool is_built_in(const char *name, const char *built_in)
 static struct source apply_context(const char *name, enum source_origin origin)
 {
 	struct source s = { .kind = SOURCE_CONTEXT, .origin = origin, .value = name };
+	struct chosen *c = chosen_cluster();
 
 	if (is_built_in(name, "lab"))
 		s = (struct source) { .kind = SOURCE_LAB, .value = "" };
 	else if (is_built_in(name, "local"))
 		s = (struct source) { .kind = SOURCE_NODE, .value = "" };
-	setenv("CAIRN_CONTEXT", name, 1);
-	unsetenv("CAIRN_HOST");
-	unsetenv("CAIRN_SOCKET");
+	c->context = name;
+	c->host = c->socket = NULL;
 	if (s.kind != SOURCE_LAB)
-		unsetenv("CAIRN_LAB_DIR");
-	if (origin == SOURCE_BY_OPTION) {
-		unsetenv("CAIRN_ENDPOINTS");
-		unsetenv("CAIRN_KEY");
-	}
+		c->lab = NULL;
+	if (origin == SOURCE_BY_OPTION)
+		c->endpoints = c->credential = NULL;
 	return s;
 }
 
@@ -258,9 +269,9 @@ static bool is_confirmed(const struct ctl_call *call, const struct source *chose
 		return false;
 	/* Child processes cannot ask again. */
 	if (chosen->kind == SOURCE_NODE && !context_exists("local"))
-		setenv("CAIRN_CONTEXT", "local", 1);
+		chosen_cluster()->context = "local";
 	else if (chosen->kind != SOURCE_NODE)
-		setenv(source_variable(chosen->kind), chosen->value, 1);
+		*field_of(chosen->kind) = chosen->value;
 	return true;
 }
 
@@ -309,22 +320,23 @@ static void exclude_others(struct sources *s, struct source *chosen)
 {
 	struct source lab = { .kind = SOURCE_LAB, .value = s->lab };
 	struct source *endpoints = find(s, SOURCE_ENDPOINTS);
+	struct chosen *c = chosen_cluster();
 
 	/* The variables of a forced SSH command may name a daemon and endpoints separately. */
 	if (user_is_remote() && chosen->origin == SOURCE_BY_VARIABLE)
 		return;
 	if (chosen->kind == SOURCE_LAB)
-		unsetenv("CAIRN_SOCKET");
+		c->socket = NULL;
 	else if (lab_file_exists(s->lab) && source_compare(chosen, &lab) != SOURCE_SAME)
-		setenv("CAIRN_LAB_DIR", NO_LAB, 1);
+		c->lab = NO_LAB;
 	if (!endpoints)
 		return;
 	/* The credential was set together with the endpoints, so it belongs to their cluster. */
-	if (getenv("CAIRN_KEY") && source_compare(chosen, endpoints) == SOURCE_DIFFERENT)
-		unsetenv("CAIRN_KEY");
+	if (c->credential && source_compare(chosen, endpoints) == SOURCE_DIFFERENT)
+		c->credential = NULL;
 	if (chosen->origin == SOURCE_BY_OPTION || chosen->kind == SOURCE_CONTEXT ||
 	    source_compare(chosen, endpoints) != SOURCE_SAME)
-		unsetenv("CAIRN_ENDPOINTS");
+		c->endpoints = NULL;
 }
 
 static bool is_self_sufficient(const struct source *s)
@@ -401,7 +413,7 @@ int target_resolve(const struct ctl_call *call, struct target *ret_target)
 		return args_is_command(call, "lab up") ? check_new_lab(call) : CTL_EXIT_OK;
 	}
 	if (args_option(call, "hosts"))
-		unsetenv("CAIRN_HOST");
+		chosen_cluster()->host = NULL;
 	/* Options such as --socket refer to the machine on which the command runs. */
 	if (is_explicit && !user_is_remote() && remote_host(call))
 		t.source = (struct source) { .kind = SOURCE_HOST, .value = remote_host(call) };

@@ -20,8 +20,8 @@ struct target {
 
 /*
  * Chooses the source. If others disagree with it, prints a warning or, for a destructive command,
- * requires confirmation. Then removes those sources from the environment, so that neither the
- * command nor its child processes can reach a second cluster.
+ * requires confirmation. Then removes those sources from chosen_cluster(), so that neither
+ * the command nor its child processes can reach a second cluster.
  */
 int target_resolve(const struct ctl_call *call, struct target *ret_target);
 

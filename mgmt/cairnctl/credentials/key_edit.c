@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "mgmt/cli/ask.h"
+#include "mgmt/cli/chosen.h"
 #include "mgmt/cli/http_client.h"
 #include "mgmt/cli/lab_file.h"
 #include "mgmt/common/config.h"
@@ -34,8 +35,8 @@ static int find_sockets(const struct ctl_call *call, json_t **ret_sockets)
 
 	if (rc)
 		return rc;
-	if (args_option(call, "socket") || getenv("CAIRN_SOCKET") || args_option(call, "dir") ||
-	    getenv("CAIRN_LAB_DIR") || lab_file_exists(dir))
+	if (args_option(call, "socket") || chosen_cluster()->socket || args_option(call, "dir") ||
+	    chosen_cluster()->lab || lab_file_exists(dir))
 		return ask_sockets(call, ret_sockets);
 	*ret_sockets = ask_host_sockets();
 	return CTL_EXIT_OK;

@@ -10,6 +10,7 @@
 #include "mgmt/cairnctl/monitoring/findings.h"
 #include "mgmt/cli/access_error.h"
 #include "mgmt/cli/ask.h"
+#include "mgmt/cli/chosen.h"
 #include "mgmt/cli/lab_file.h"
 #include "mgmt/cli/members.h"
 #include "mgmt/common/backup_schedule.h"
@@ -538,7 +539,7 @@ static void print_unreachable(const struct ctl_call *call, const char *socket, c
 {
 	char lab[LAB_DIR_BYTES];
 	bool is_lab = !args_option(call, "hosts") && !args_option(call, "socket") &&
-		      !getenv("CAIRN_SOCKET") && lab_file_dir(call, lab) == CTL_EXIT_OK &&
+		      !chosen_cluster()->socket && lab_file_dir(call, lab) == CTL_EXIT_OK &&
 		      lab_file_exists(lab);
 
 	if (access_error_cure(reason))

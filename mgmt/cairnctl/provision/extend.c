@@ -23,6 +23,7 @@
 #include "mgmt/cairnctl/provision/wipe.h"
 #include "mgmt/cli/ask.h"
 #include "mgmt/cli/change.h"
+#include "mgmt/cli/chosen.h"
 #include "mgmt/cli/fit.h"
 #include "mgmt/cli/hosts.h"
 #include "mgmt/cli/members.h"
@@ -88,12 +89,11 @@ static const char *unsuitable(const struct extend *e)
 static int find_model(struct extend *e)
 {
 	const char *list = args_option(e->call, "hosts"), *reason = "";
-	const char *usual = getenv("CAIRN_HOST");
 	json_t *sockets = NULL;
 	int rc;
 
-	if (!list && usual && *usual)
-		list = usual;
+	if (!list)
+		list = chosen_cluster()->host;
 	rc = list ? hosts_sockets(list, &sockets) : CTL_EXIT_OK;
 	if (rc)
 		return rc;

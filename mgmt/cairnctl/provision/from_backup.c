@@ -15,6 +15,7 @@
 #include "mgmt/cairnctl/provision/step.h"
 #include "mgmt/cli/ask.h"
 #include "mgmt/cli/backup_argument.h"
+#include "mgmt/cli/chosen.h"
 #include "mgmt/cli/ssh.h"
 #include "mgmt/common/footprint.h"
 #include "mgmt/kv/redis_users.h"
@@ -296,7 +297,7 @@ static int send_backup(struct from_backup *b, const struct fleet_host *host)
 	signal(SIGPIPE, SIG_IGN);
 	must(pipe2(ends, O_CLOEXEC) == 0);
 	pid_t pid = process_start(argv, (const int[]) { ends[0], STDERR_FILENO, STDERR_FILENO },
-				  (struct process_options) { .death_signal = SIGTERM });
+				  (struct process_options) { .death_signal = SIGTERM, .prepare = chosen_export });
 	FILE *out = fdopen(ends[1], "w");
 
 	close(ends[0]);

@@ -5,6 +5,7 @@
 
 #include "mgmt/cairnctl/provision/release_files.h"
 #include "mgmt/cli/ask.h"
+#include "mgmt/cli/chosen.h"
 #include "mgmt/cli/hosts.h"
 #include "mgmt/cli/members.h"
 #include "mgmt/cli/pool.h"
@@ -53,7 +54,7 @@ static void start_script(const struct installer *i, const char *verb, const json
 
 	for (size_t k = 0; k < json_array_size(files); k++)
 		command = pool_text("%s %s", command, remote_name(json_array_get(files, k)));
-	*c = (struct process) { .show_errors = true };
+	*c = (struct process) { .show_errors = true, .options.prepare = chosen_export };
 	process_launch(
 		c, (const char *[]) { "/bin/sh", "-c",
 				      "exec < \"$0\" && eval \"exec ${CAIRN_SSH:-ssh}\" '\"$@\"'",

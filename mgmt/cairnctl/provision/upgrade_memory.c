@@ -6,6 +6,7 @@
 
 #include "mgmt/cairnctl/provision/step.h"
 #include "mgmt/cli/ask.h"
+#include "mgmt/cli/chosen.h"
 #include "mgmt/cli/pool.h"
 #include "mgmt/common/ctl_proto.h"
 
@@ -21,7 +22,7 @@ static uint64_t service_available(const struct installer *i)
 		"/bin/sh", "-c",	 "eval \"exec ${CAIRN_SSH:-ssh}\" '\"$@\"'", "sh", "-T",
 		"--",	   i->host.name, "systemctl show -P MemoryAvailable cairn",  NULL
 	};
-	struct process c = { 0 };
+	struct process c = { .options.prepare = chosen_export };
 	uint64_t bytes;
 
 	if (i->appliance || pool_run(&c, argv) != 0 || !args_u64(c.output, &bytes))

@@ -21,6 +21,7 @@
 #include "mgmt/cli/access_error.h"
 #include "mgmt/cli/backup_argument.h"
 #include "mgmt/cli/catalog.h"
+#include "mgmt/cli/chosen.h"
 #include "mgmt/cli/user.h"
 #include "mgmt/import/redis/redis_url.h"
 #include "mgmt/kv/kv_pipe.h"
@@ -65,8 +66,7 @@ const char *remote_host(const struct ctl_call *call)
 
 	if (host || call->command->effect == CTL_HERE)
 		return host;
-	host = getenv("CAIRN_HOST");
-	return host && *host ? host : NULL;
+	return chosen_cluster()->host;
 }
 
 /* ---- ssh ------------------------------------------------------------------------------------- */
@@ -84,10 +84,10 @@ static int prepare_ssh(const void *context)
 static pid_t spawn_ssh(const char *host, const int stdio[3], const sigset_t *mask)
 {
 	struct process_options options = { .prepare = prepare_ssh, .context = mask };
-	const char *ssh = getenv("CAIRN_SSH");
+	const char *ssh = chosen_cluster()->ssh;
 	char *text = NULL;
 
-	if (ssh && *ssh && asprintf(&text, "exec %s \"$@\"", ssh) < 0)
+	if (ssh && asprintf(&text, "exec %s \"$@\"", ssh) < 0)
 		return -ENOMEM;
 	const char *argv[] = { "/bin/sh", "-c", text, "ssh", "-T", "--", host, REMOTE_FRAME_COMMAND,
 			       NULL };
@@ -179,7 +179,7 @@ _Noreturn static void leave(const struct remote *r, int number)
 
 static int fail_start(const struct remote *r, int status)
 {
-	const char *ssh = getenv("CAIRN_SSH");
+	const char *ssh = chosen_cluster()->ssh;
 	int code = WIFEXITED(status) ? WEXITSTATUS(status) : 255;
 
 	if (code == 255)
@@ -191,7 +191,7 @@ static int fail_start(const struct remote *r, int status)
 			"of SSH sessions on the remote machine; cluster create and node add "
 			"can install it with --install",
 			"cannot run '%s', or cairnctl is not installed on '%s'; nothing was done",
-			ssh && *ssh ? ssh : "ssh", r->host);
+			ssh ? ssh : "ssh", r->host);
 	return output_fail(CTL_EXIT_UNREACHABLE, "CAIRN-0903",
 			   "upgrade Cairn on that machine; if the SSH key has a forced command, it "
 			   "must be 'cairnctl remote'",

@@ -21,6 +21,7 @@
 #include "mgmt/cairnctl/remote/remote_frame.h"
 #include "mgmt/cairnctl/remote/remote_scope.h"
 #include "mgmt/cli/access_error.h"
+#include "mgmt/cli/chosen.h"
 #include "mgmt/cli/pool.h"
 #include "mgmt/cli/process.h"
 #include "mgmt/cli/user.h"
@@ -437,7 +438,7 @@ static void try_sudo(void)
 	};
 
 	/* sudo would drop a variable that names another cluster. */
-	if (getenv("CAIRN_ENDPOINTS") || getenv("CAIRN_SOCKET") || getenv("CAIRN_LAB_DIR"))
+	if (chosen_cluster()->endpoints || chosen_cluster()->socket || chosen_cluster()->lab)
 		return;
 	if (geteuid() == 0 || !access_error_is_denied(NULL) ||
 	    process_sibling("cairnctl", self) < 0)

@@ -16,6 +16,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "mgmt/cli/pool.h"
 #include "mgmt/kv/kv_print.h"
 #include "mgmt/kv/lease/kv_lease.h"
 #include "mgmt/kv/lease/lock_job.h"
@@ -374,6 +375,9 @@ static void stop(struct holder *h, struct lock_job *job, uint64_t grace_ns)
 static int start(struct holder *h, const struct cairn_leader *self, struct lock_job *job)
 {
 	char token[48], lease[48], name[32 + CAIRN_LOCK_NAME_BYTES_MAX];
+	const char *context = args_option(h->call, "context");
+	/* Any cairnctl in the command must address the cluster that has the lock. */
+	char *selection = context ? (char *)pool_text("CAIRN_CONTEXT=%s", context) : NULL;
 	int rc;
 
 	snprintf(token, sizeof(token), "CAIRN_LOCK_TOKEN=%" PRIu64, self->token);
@@ -383,7 +387,7 @@ static int start(struct holder *h, const struct cairn_leader *self, struct lock_
 	h->until_ns = held_until(h);
 	if (!cairn_lock_held(h->lock))
 		return fail_lost(h);
-	rc = lock_job_start(job, &h->relay, (char *const[]) { token, lease, name, NULL },
+	rc = lock_job_start(job, &h->relay, (char *const[]) { token, lease, name, selection, NULL },
 			    h->until_ns + h->ttl_ns / WATCHDOG_SHARE);
 	if (rc == 0)
 		return CTL_EXIT_OK;
