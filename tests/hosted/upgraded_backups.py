@@ -49,6 +49,15 @@ def audit(lab, source, value, until_ms):
     expect(total == BALANCE * len(ACCOUNTS), f"the accounts total {total} at {value}")
 
 
+def check_old_reader(lab, old, far, until_ms):
+    """Release 0.5.0 cannot see the new names, so it must not take its last state for the latest."""
+    new, lab.ctl_path = lab.ctl_path, f"{old}/mgmt/cairnctl"
+    latest = lab.ctl("backups", "verify", far)
+    expect(latest.code != 0, f"the old release succeeds with stale data: {latest}")
+    lab.ctl("backups", "verify", far, "--until", until_ms, code=0)
+    lab.ctl_path = new
+
+
 def test(build, args):
     old = args[0] if args else release.build("39f82e9f", build)
     if not os.path.exists(f"{old}/mgmt/cairn-redis"):
@@ -72,6 +81,8 @@ def test(build, args):
             lab.ctl("backups", "take", code=0)
             note(f"node {node} is upgraded")
         until(lambda: put(lab, "new") and list(far.glob("deltas-*-*/*.age")), 120, "the new names")
+        until(lambda: list(far.glob("cairn-*keys-75bytes.age")), 120, "the barrier")
+        check_old_reader(lab, old, far, cuts["old"])
         lab.ctl("backups", "take", code=0)
         cuts["new"] = put(lab, "new")
         expect(lab.recorders()[0]["history"] == history, "the history has continued")
@@ -85,6 +96,8 @@ def test(build, args):
         for value, until_ms in cuts.items():
             audit(lab, far, value, until_ms)
         audit(lab, first, "new", cuts["new"])
+        said = lab.ctl("backups", "verify", first, code=0).err
+        expect("not the latest state" in said, f"a file hides the later writes: {said}")
 
 
 labs.main(test)

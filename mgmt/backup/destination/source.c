@@ -415,6 +415,40 @@ static int fetch_file(struct fetch *f, struct backup_fetched *ret)
 	return CTL_EXIT_OK;
 }
 
+/* The file itself is all that the user asked for, so a failed listing is not an error. */
+static void warn_of_later_state(const char *directory, const struct backup_file *named,
+				struct feedback *o)
+{
+	struct feedback ignored = { 0 };
+	struct backup_store s = { directory, .feedback = &ignored };
+	const struct backup_file *later = NULL;
+	size_t last = SIZE_MAX;
+	bool follows = false;
+	int rc = backup_store_list(&s);
+
+	for (size_t i = 0; i < s.segment_count; i++)
+		if (s.segments[i].cluster == named->cluster &&
+		    s.segments[i].history == named->history)
+			last = i;
+	if (!rc && last != SIZE_MAX) {
+		s.segments[last].is_wanted = true;
+		(void)backup_store_list_deltas(&s);
+	}
+	for (size_t i = 0; i < s.catalog.count; i++) {
+		const struct backup_file *f = &s.catalog.files[i];
+
+		if (follows && f->cluster == named->cluster && f->kind != BACKUP_ANCHOR)
+			later = f;
+		follows |= strcmp(f->name, named->name) == 0;
+	}
+	if (later)
+		feedback_warn(o,
+			      "this file is not the latest state; to include the later writes, up "
+			      "to %s, specify '%s' instead",
+			      TIME(later->time_ms), directory);
+	backup_store_free(&s);
+}
+
 static int fetch(struct fetch *f, char directory[PATH_MAX], struct backup_fetched *ret)
 {
 	const char *source = f->store.location, *name = source + strlen(source);
@@ -432,16 +466,20 @@ static int fetch(struct fetch *f, char directory[PATH_MAX], struct backup_fetche
 		return fetch_state(f, NULL, ret);
 	if (!exists && access(backup_crypt_key_path(), R_OK) < 0) /* before a long download */
 		return fail_file(f->feedback, source, -ENOKEY, NULL);
-	if (!f->request.is_explicit)
-		return fetch_file(f, ret);
 	while (name > source && name[-1] != '/' && (exists || name[-1] != ':'))
 		name--;
-	if (!backup_file_parse(name, 0, &named))
+	bool has_own_name = backup_file_parse(name, 0, &named);
+
+	snprintf(directory, PATH_MAX, "%.*s", (int)(name - source), source);
+	if (!f->request.is_explicit && has_own_name)
+		warn_of_later_state(directory[0] ? directory : ".", &named, f->feedback);
+	if (!f->request.is_explicit)
+		return fetch_file(f, ret);
+	if (!has_own_name)
 		return feedback_fail(
 			f->feedback, CTL_EXIT_USAGE, "CAIRN-0680",
 			"specify the destination, or a path from cairnctl backups list",
 			"--until cannot start from '%s'", source);
-	snprintf(directory, PATH_MAX, "%.*s", (int)(name - source), source);
 	f->store.location = directory[0] ? directory : ".";
 	f->request.cluster = named.cluster;
 	return fetch_state(f, name, ret);

@@ -225,6 +225,15 @@ static void add_segment(struct backup_store *s, struct backup_segment g)
 	s->segments[at] = g;
 }
 
+static void add_barrier(struct backup_store *s, struct backup_file file)
+{
+	s->barriers = resize(s->barriers, s->barrier_count + 1, sizeof(file));
+	file.name = strdup(file.name);
+	if (!file.name)
+		feedback_no_memory();
+	s->barriers[s->barrier_count++] = file;
+}
+
 static void add_entry(struct backup_store *s, char *name, uint64_t bytes)
 {
 	size_t length = strlen(name);
@@ -237,7 +246,11 @@ static void add_entry(struct backup_store *s, char *name, uint64_t bytes)
 		if (backup_segment_parse(name, &segment))
 			add_segment(s, segment);
 	} else if (backup_file_parse(name, bytes, &file)) {
-		backup_store_add(s, file);
+		if (file.kind == BACKUP_FULL && file.is_legacy &&
+		    file.bytes == BACKUP_BARRIER_BYTES)
+			add_barrier(s, file);
+		else
+			backup_store_add(s, file);
 	} else if (fnmatch("*cairn-*.age*", name, 0) == 0 && fnmatch("*.partial", name, 0) != 0) {
 		snprintf(s->stranger, sizeof(s->stranger), "%.200s", name);
 	}
@@ -332,6 +345,9 @@ void backup_store_free(struct backup_store *s)
 {
 	for (size_t i = 0; i < s->catalog.count; i++)
 		free((void *)(uintptr_t)s->catalog.files[i].name);
+	for (size_t i = 0; i < s->barrier_count; i++)
+		free((void *)(uintptr_t)s->barriers[i].name);
+	free(s->barriers);
 	free(s->catalog.files);
 	free(s->segments);
 	*s = (struct backup_store) { s->location, s->feedback, s->configuration, s->is_scheduled,

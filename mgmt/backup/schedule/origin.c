@@ -15,12 +15,14 @@
 #define PINNED_NS    2000000000ull
 #define RANDOM_CHARS 16
 
-bool backup_origin_is_upgraded(const json_t *status)
+void backup_origin_learn(struct backup_origin *origin, const json_t *status)
 {
 	const char *version = ask_text(json_object_get(status, CTL_FIELD_CLUSTER), "version", "");
 
-	return isdigit((unsigned char)version[0]) &&
-	       strverscmp(version, release_name(RELEASE_0_6_0)) >= 0;
+	if (!isdigit((unsigned char)version[0]))
+		return;
+	origin->is_upgraded |= strverscmp(version, release_name(RELEASE_0_6_0)) >= 0;
+	origin->knows_barriers |= strverscmp(version, release_name(RELEASE_0_7_0)) >= 0;
 }
 
 json_t *backup_origin_query(struct backup_origin *origin, struct feedback *o)
@@ -34,7 +36,7 @@ json_t *backup_origin_query(struct backup_origin *origin, struct feedback *o)
 		feedback_fail(o, CTL_EXIT_UNREACHABLE, "CAIRN-0942", "start the node",
 			      "cannot query the node at '%s': %s", origin->node->control_socket,
 			      error);
-	origin->is_upgraded |= backup_origin_is_upgraded(status);
+	backup_origin_learn(origin, status);
 	return status;
 }
 

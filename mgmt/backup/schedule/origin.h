@@ -13,7 +13,8 @@
 
 struct backup_origin {
 	uint64_t cluster;
-	bool is_upgraded; /* every node understands the names of release 0.6.0 */
+	bool is_upgraded;    /* every node understands the names of release 0.6.0 */
+	bool knows_barriers; /* no node would take one (barrier.h) for a backup */
 
 	const struct config *node; /* NULL for another host */
 	const char *config;	   /* the path of that node's configuration file */
@@ -31,10 +32,10 @@ struct backup_origin {
 	void *context;
 };
 
-/* Returns whether this status of a daemon shows that the cluster version is 0.6.0 or later. */
-bool backup_origin_is_upgraded(const json_t *status);
+/* Sets is_upgraded and knows_barriers if this status of a daemon shows that they hold. */
+void backup_origin_learn(struct backup_origin *origin, const json_t *status);
 
-/* Queries the node's daemon, and updates is_upgraded. Returns the caller's reference, or NULL. */
+/* Queries the node's daemon, and learns its version. Returns the caller's reference, or NULL. */
 json_t *backup_origin_query(struct backup_origin *origin, struct feedback *o);
 
 /* Opens a client. With `is_pinned`, it uses only the node itself. Returns an exit code. */

@@ -61,6 +61,7 @@ struct recorder {
 	struct recording_cut cut; /* in progress; or taken, and not yet published */
 	struct upload upload;
 	uint64_t segment, segment_end, segment_count; /* its first and last cut, and its deltas */
+	bool has_updated_barrier;
 	uint64_t description_stamp, settled_ms;
 
 	uint64_t pause_ns;
@@ -235,7 +236,7 @@ static void attempt_cut(struct recorder *r)
 /* A segment has only consecutive deltas of one recorder. */
 static void choose_segment(struct recorder *r, struct backup_file *delta)
 {
-	if (!r->origin->is_upgraded)
+	if (!r->origin->knows_barriers)
 		json_decref(backup_origin_query(r->origin, &(struct feedback) { 0 }));
 	if (delta->from != r->segment_end || ++r->segment_count >= SEGMENT_DELTAS) {
 		r->segment = delta->from;
@@ -270,6 +271,8 @@ static void start_upload(struct recorder *r)
 		.changes = r->changes,
 	};
 	choose_segment(r, &r->upload.delta);
+	r->upload.updates_barrier = r->origin->knows_barriers && !r->has_updated_barrier;
+	r->has_updated_barrier |= r->upload.updates_barrier;
 	r->changes = (struct backup_merge) { 0 };
 }
 

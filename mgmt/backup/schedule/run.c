@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "dataplane/client/include/cairn_lease.h"
+#include "mgmt/backup/destination/barrier.h"
 #include "mgmt/backup/destination/policy.h"
 #include "mgmt/backup/take/recording_client.h"
 #include "mgmt/cli/ask.h"
@@ -206,9 +207,16 @@ static int put_anchor(struct run *r, struct backup_file anchor)
 	return rc;
 }
 
+static void update_barrier(const struct run *r, uint64_t next_ms)
+{
+	if (r->options->origin->knows_barriers)
+		backup_barrier_update(&r->store, r->options->origin->cluster, next_ms);
+}
+
 static int store(struct run *r, struct backup_file *full, int fd, char name[BACKUP_NAME_BYTES])
 {
 	backup_catalog_place(&r->store.catalog, full);
+	update_barrier(r, full->is_legacy ? 0 : full->time_ms);
 	int rc = backup_store_put(&r->store, backup_file_name(full, name), fd);
 
 	if (!rc && full->is_legacy && backup_file_is_base(full))
@@ -348,8 +356,10 @@ int backup_run_check(const struct backup_run_options *options, struct feedback *
 	r.client = target.client;
 	if (!rc)
 		rc = list(&r);
-	if (!rc)
+	if (!rc) {
+		update_barrier(&r, 0);
 		report(&r, false);
+	}
 	if (!rc && (backup_policy_is_due(&r.store.catalog, POLICY(&r)) || needs_repair(&r) ||
 		    backup_policy_mark_obsolete(&r.store.catalog, POLICY(&r))))
 		rc = work_with_lock(&r);

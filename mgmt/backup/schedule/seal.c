@@ -201,7 +201,8 @@ static int take_there(struct seal *s, struct production *p)
 	int ends[2];
 
 	must(pipe2(ends, O_CLOEXEC) == 0);
-	struct process export = { .stdio = (const int[]) { PROCESS_NULL, ends[1], STDERR_FILENO }, .options = p->options->origin->export_options };
+	struct process export = { .stdio = (const int[]) { PROCESS_NULL, ends[1], STDERR_FILENO },
+				  .options = p->options->origin->export_options };
 
 	process_launch(&export, p->options->origin->export);
 	close(ends[1]);

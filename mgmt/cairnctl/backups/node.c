@@ -102,10 +102,11 @@ int backups_open_host(struct fleet_host *host, const json_t *status,
 	host->request = pool_keep(json_object());
 	int rc = fleet_step(host, 1, "describe");
 
-	*run->origin = (struct backup_origin) { strtoull(ask_text(host->response, "cluster", ""),
-							 NULL, 16),
-						backup_origin_is_upgraded(status), .export = argv, .export_options.prepare = chosen_export,
-						.describe = describe_host, .context = host };
+	*run->origin = (struct backup_origin) {
+		strtoull(ask_text(host->response, "cluster", ""), NULL, 16), .export = argv,
+		.export_options.prepare = chosen_export, .describe = describe_host, .context = host
+	};
+	backup_origin_learn(run->origin, status);
 	return rc;
 }
 
