@@ -477,7 +477,7 @@ static struct view_board_health own_health(struct view_service *s)
 			 : s->done == s->version   ? s->order.view.epoch
 						   : 0,
 		.version = s->done,
-		.joined = shards_joined(s->shards),
+		.joined = shards_joined(s->shards) && hosted_space_admits_member(s->shards),
 		.failed = s->base->failed && !delays_exclusion(s),
 		.heard = (uint8_t)~0u,
 		.voters = VOTER_SUMMARY_EMPTY,

@@ -134,6 +134,33 @@ void hosted_space_hold(struct shards *s)
 	s->log->held_bytes = unused_bytes + log_reserve_margin(s->log);
 }
 
+/* Half of the margin is spared, so that a node like the members never counts as too small. */
+bool hosted_space_blocks_join(const struct shards *s)
+{
+	if (s->hosted.held.bytes == 0 ||
+	    !(replica_view(s->base->own[0])->shadows >> s->base->sb.node & 1))
+		return false;
+	struct store_usage u = store_usage(s->store);
+	uint64_t used =
+		u.blob_used - min_u64(u.blob_used, bodies_reclaimable_bytes(s->log->bodies));
+
+	if (used + s->hosted.held.bytes <= u.blob_bytes)
+		return false;
+	for (uint16_t i = 0; i < s->base->shard_count; i++)
+		if (replica_status(s->base->own[i]).others_have_room)
+			return true;
+	return false;
+}
+
+bool hosted_space_admits_member(struct shards *s)
+{
+	if (s->base->shard_count == 0 ||
+	    !(replica_view(s->base->own[0])->shadows >> s->base->sb.node & 1))
+		return true;
+	hosted_space_housekeep(s); /* the catalog may have just arrived */
+	return !hosted_space_blocks_join(s);
+}
+
 void hosted_space_report(const struct shards *s, struct scan_answer *answer)
 {
 	uint8_t figures[CLIENT_SPACE_BYTES];

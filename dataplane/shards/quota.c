@@ -257,8 +257,9 @@ static bool is_too_small(const struct shards *s, uint8_t node, const struct spac
 
 	for (enum resource r = 0; r < RESOURCE_COUNT; r++) {
 		uint64_t excess = size.of[r] / EXCESS_SHARE + min_u64(overdraft[r], 2 * size.of[r]);
+		uint64_t held = joins && r == RESOURCE_MEMORY ? s->hosted.held.bytes : 0;
 
-		if (used->of[r] > size.of[r] + (joins ? 0 : excess))
+		if (used->of[r] + held > size.of[r] + (joins ? 0 : excess))
 			return true;
 	}
 	return false;

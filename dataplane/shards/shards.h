@@ -254,6 +254,13 @@ void hosted_space_report(const struct shards *s, struct scan_answer *answer);
 /* Updates hosted.held and the log's held_bytes. */
 void hosted_space_hold(struct shards *s);
 
+/*
+ * Returns whether this shadow lacks the memory to hold the reservation, which the members have. As
+ * a member, it would stop all other writes. hosted_space_admits_member is the up-to-date opposite.
+ */
+bool hosted_space_blocks_join(const struct shards *s);
+bool hosted_space_admits_member(struct shards *s);
+
 /* Updates `promised`, and publishes this worker's space while transactions are committing. */
 void commit_space_refresh(struct shards *s);
 

@@ -112,7 +112,8 @@ def write(jobs, keys, written, seconds):
 
 
 def mixed(lab, is_down):
-    """Editing node.toml evades all checks, as a manual join does. Node 2 cannot hold the data."""
+    """Editing node.toml evades all checks, as a manual join does. Node 2 cannot hold the data,
+    so it stays out instead of stopping the writes."""
     lab.up("--value-bytes", "68MiB")
     jobs, written = lab.create("jobs", "--memory", "64MiB", "--log", "short"), {}
     lab.ctl("lab", "kill", 2, code=0)
@@ -127,7 +128,9 @@ def mixed(lab, is_down):
     fix = until(lambda: re.search(r"cairnctl (config set storage\.spill=true --node 2)",
                                   lab.ctl("api", "/v1/status", *lab.socket(2)).out), 60, "the fix")
     if not is_down:
-        expect(not write(jobs, [*range(520)] * 2, written, 10), "node 2 runs out of memory")
+        until(lambda: "CAIRN-0205" in lab.ctl("health").err, 60, "node 2 abandons its join")
+        expect(write(jobs, range(520), written, 60), "the other nodes accept the data")
+        until(lambda: lab.ctl("kv", "put", "other", "fits").code == 0, 30, "other writes succeed")
     lab.ctl(*fix[1].split(), "--yes", code=0, timeout=300)
     jobs.settle()
     with jobs.connect() as client:
