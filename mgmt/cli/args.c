@@ -379,6 +379,16 @@ static int fail_value(const char *name, const char *text, struct ctl_range range
 		return output_fail(CTL_EXIT_USAGE, "CAIRN-0706",
 				   "add a unit (us, ms, s, m or h), as in 500ms or 5s",
 				   "--%s '%s' has no unit", name, text);
+	if (suffixes == suffix_none && !naked)
+		return output_fail(
+			CTL_EXIT_USAGE, "CAIRN-0706", cure,
+			"--%s '%s' is not a whole number in plain digits, such as %s", name, text,
+			unit_text(suffixes, min_u64(max_u64(1000000, range.min), range.max), low));
+	if (suffixes == suffix_bytes && !naked && !size_parse(text, &parsed))
+		return output_fail(
+			CTL_EXIT_USAGE, "CAIRN-0706", cure,
+			"--%s '%s' is not a size in whole bytes, such as %s", name, text,
+			unit_text(suffixes, min_u64(max_u64(2048, range.min), range.max), low));
 	return output_fail(CTL_EXIT_USAGE, "CAIRN-0706", cure, "--%s '%s' is not %s", name, text,
 			   suffixes == suffix_time    ? "a duration in the allowed range"
 			   : suffixes == suffix_bytes ? "a size in the allowed range"

@@ -21,7 +21,7 @@ static uint64_t unit_bytes(const char *unit)
 		return 0;
 	if (unit[1] == '\0' || strcmp(unit + 1, "iB") == 0)
 		base = 1024;
-	else if (unit[0] == *prefix && strcmp(unit + 1, "B") == 0)
+	else if ((unit[0] == *prefix || unit[0] == 'k') && strcmp(unit + 1, "B") == 0)
 		base = 1000;
 	else
 		return 0;

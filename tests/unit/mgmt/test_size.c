@@ -64,7 +64,7 @@ static void invalid(void **state)
 {
 	static const char *const texts[] = {
 		"",	     "K",    ".",    "-1",  "+1",  " 1",     "1 ",
-		"1 K",	     "1Mib", "1mb",  "1kB", "1Ki", "1KK",    "1P",
+		"1 K",	     "1Mib", "1mb",  "1kb", "1Ki", "1KK",    "1P",
 		"1.5",	     "0.1K", "1e-9", "inf", "nan", "1e9999", "18446744073709551616",
 		"16777216T",
 	};
