@@ -392,17 +392,40 @@ int netdev_socket_after(int fd, int family, unsigned interface)
 	return -1;
 }
 
+static int call_channels(const char *name, struct ethtool_channels *channels)
+{
+	struct ifreq request = { .ifr_data = (char *)channels };
+	int at = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+
+	if (at < 0)
+		return -errno;
+	snprintf(request.ifr_name, sizeof(request.ifr_name), "%s", name);
+	int r = ioctl(at, SIOCETHTOOL, &request) < 0 ? -errno : 0;
+
+	close(at);
+	return r;
+}
+
 uint16_t netdev_interface_queues(const char *name)
 {
 	struct ethtool_channels channels = { .cmd = ETHTOOL_GCHANNELS };
-	struct ifreq request = { .ifr_data = (char *)&channels };
-	int at = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
 	uint32_t queues = 0;
 
-	snprintf(request.ifr_name, sizeof(request.ifr_name), "%s", name);
-	if (at >= 0 && ioctl(at, SIOCETHTOOL, &request) == 0)
+	if (call_channels(name, &channels) == 0)
 		queues = channels.combined_count + channels.rx_count;
-	if (at >= 0)
-		close(at);
 	return (uint16_t)min_u64(queues ? queues : 1, UINT16_MAX);
+}
+
+int netdev_interface_reduce_queues(const char *name, uint16_t count)
+{
+	struct ethtool_channels channels = { .cmd = ETHTOOL_GCHANNELS };
+	int r = call_channels(name, &channels);
+
+	if (r < 0)
+		return r;
+	channels.cmd = ETHTOOL_SCHANNELS;
+	channels.combined_count = min_u32(channels.combined_count, count);
+	channels.rx_count = min_u32(channels.rx_count, count - channels.combined_count);
+	channels.tx_count = min_u32(channels.tx_count, count);
+	return call_channels(name, &channels);
 }

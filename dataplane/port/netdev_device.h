@@ -8,6 +8,8 @@
 
 #include "dataplane/port/netdev_dpdk.h"
 
+#define QUEUE_PAIRS_MAX 16u /* device queues of one port */
+
 enum netdev_kind {
 	NETDEV_MEMIF,
 	NETDEV_MEMIF_SERVER,
@@ -86,6 +88,9 @@ bool netdev_nic_uses_verbs(const struct netdev_device *nic);
 
 /* netdev_interface_queues: receive queues that the kernel fills; at least 1. */
 uint16_t netdev_interface_queues(const char *name);
+
+/* Like `ethtool -L`, leaves at most `count` queues until the next boot. 0 or a negative errno. */
+int netdev_interface_reduce_queues(const char *name, uint16_t count);
 
 /*
  * netdev_nic_needs_huge: no IOMMU translates for this NIC: it is told physical addresses, which

@@ -166,10 +166,14 @@ static int queue_pairs_open(struct port *port, struct netdev_error *error)
 	uint16_t devices = xdp ? netdev_interface_queues(port->device.name) : 1;
 	char said[NETDEV_LOG_BYTES];
 
+	/* A driver starts with a queue for each CPU, so this is needed after every boot. */
+	if (devices > QUEUE_PAIRS_MAX &&
+	    netdev_interface_reduce_queues(port->device.name, port->queue_count) == 0)
+		devices = netdev_interface_queues(port->device.name);
 	if (devices > QUEUE_PAIRS_MAX)
 		return netdev_fail(error, -ENOTSUP,
 				   "%s has %u receive queues, but at most %u can be polled: run "
-				   "ethtool -L %s combined %u",
+				   "ethtool -L %s combined %u at every boot",
 				   port->text, devices, QUEUE_PAIRS_MAX, port->device.name,
 				   port->queue_count);
 	if (of_kernel(port))

@@ -133,6 +133,8 @@ static int add_devices(struct netdev_eal *eal, const struct netdev_dpdk_options 
 			return r;
 		if (device.kind == NETDEV_AF_XDP_IF)
 			queues = netdev_interface_queues(device.name);
+		if (queues > QUEUE_PAIRS_MAX) /* opening the port reduces them */
+			queues = workers;
 		eal->buffers += netdev_plan_buffers(device.kind, workers, queues, 0);
 		if (device.kind != NETDEV_PCI_NIC && device.kind != NETDEV_VMBUS_NIC)
 			continue;

@@ -18,9 +18,9 @@
 #include "dataplane/port/packet_socket.h"
 #include "dataplane/port/sleeper.h"
 #include "dataplane/port/watchdog.h"
+#include "dataplane/port/xdp_filter.h"
 
-#define QUEUE_PAIRS_MAX 16u	    /* device queues of one port */
-#define LOCAL_QUEUE	WORKERS_MAX /* of programs of this machine, behind the workers' */
+#define LOCAL_QUEUE WORKERS_MAX /* of programs of this machine, behind the workers' */
 
 struct rte_mempool;
 struct rte_ring;
@@ -80,7 +80,7 @@ struct port {
 	struct netdev_dpdk_port wanted; /* its device is `text` */
 	char text[NETDEV_DEVICE_BYTES + 16];
 	uint32_t number; /* makes the names of its DPDK objects unique, even after a failed open */
-	int interface;	   /* the kernel's index of it; 0: none, or it is gone */
+	int interface;	 /* the kernel's index of it; 0: none, or it is gone */
 	uint32_t patience; /* calls of netdev_dpdk_watch until it is tried again */
 	uint16_t queue_count, device_queues, port_base;
 	uint16_t pair_count;
@@ -92,6 +92,7 @@ struct port {
 		int socket[QUEUE_PAIRS_MAX];
 		bool has_filter; /* false if driver_args supplies the program */
 		enum port_xdp mode;
+		char refusal[XDP_FILTER_REFUSAL_BYTES]; /* why the mode is generic, or "" */
 	} xdp;
 	struct bond bond;
 	bool steered;		      /* flow rules are installed */

@@ -74,7 +74,8 @@ static void describe(const struct port *port, struct port_stats *s)
 				   .rx_dropped = port->lost };
 	snprintf(s->device, sizeof(s->device), "%.63s", port->bond.count > 0 ? "bond" : port->text);
 	snprintf(s->driver, sizeof(s->driver), "%s", port->driver);
-	snprintf(s->fallback, sizeof(s->fallback), "%.95s", port->fallback.text);
+	snprintf(s->fallback, sizeof(s->fallback), "%.95s",
+		 port->xdp.refusal[0] ? port->xdp.refusal : port->fallback.text);
 	for (uint16_t q = 0; q < port->device_queues; q++) {
 		const struct netdev *dev = &port->queue[q];
 

@@ -81,7 +81,7 @@ static bool strips_tags(int at, const char *interface)
 }
 
 /* The port has bound every queue, so no other process is using a program that this replaces. */
-static int attach(const struct port *port, int at, struct netdev_error *error)
+static int attach(struct port *port, int at, struct netdev_error *error)
 {
 	const char *interface = port->device.name;
 	const struct xdp_filter filter = {
@@ -97,10 +97,10 @@ static int attach(const struct port *port, int at, struct netdev_error *error)
 		r = bpf_map_update_elem(filter.sockets, &queue, &port->xdp.socket[queue], BPF_ANY);
 	r = r < 0 ? netdev_fail(error, -EIO, "cannot create the XDP socket map for %s: %s",
 				interface, strerror(-r))
-		  : xdp_filter_attach(&filter, interface, error);
+		  : xdp_filter_attach(&filter, interface, port->xdp.refusal, error);
 	if (r == -EBUSY) {
 		remove_default_program(interface);
-		r = xdp_filter_attach(&filter, interface, error);
+		r = xdp_filter_attach(&filter, interface, port->xdp.refusal, error);
 	}
 	if (filter.sockets >= 0)
 		close(filter.sockets);

@@ -39,7 +39,7 @@ enum port_xdp {
 struct port_stats {
 	char device[64]; /* empty if the element is unused */
 	char driver[24];
-	char fallback[96]; /* why flow rules are not used */
+	char fallback[96]; /* why XDP is generic or, otherwise, why flow rules are not used */
 	uint64_t rx_frames, rx_bytes, tx_frames, tx_bytes, rx_dropped, tx_dropped;
 	uint64_t tx_jumbo; /* frames above the standard size, including probes */
 	uint32_t peer_ip;  /* PORT_CABLE */

@@ -122,16 +122,46 @@ static int replace(int index, struct attached old, const char *prefix, int progr
 	return r;
 }
 
-static int attach_first(int index, int program)
+/* libbpf passes the driver's explanation only to its log function, which takes no context. */
+static _Thread_local char *driver_message;
+
+__attribute__((format(printf, 2, 0))) static int keep_message(enum libbpf_print_level level,
+							      const char *format, va_list args)
+{
+	static const char start[] = "Kernel error message: ";
+	char line[256];
+
+	(void)level;
+	vsnprintf(line, sizeof(line), format, args);
+	const char *found = strstr(line, start);
+
+	if (found && driver_message) {
+		found += strlen(start);
+		snprintf(driver_message, XDP_FILTER_REFUSAL_BYTES, "%.*s",
+			 (int)strcspn(found, "\n"), found);
+	}
+	return 0;
+}
+
+static int attach_first(int index, int program, char refusal[XDP_FILTER_REFUSAL_BYTES])
 {
 	const uint32_t flags = XDP_FLAGS_UPDATE_IF_NOEXIST;
+	libbpf_print_fn_t log = libbpf_set_print(keep_message);
 
-	if (bpf_xdp_attach(index, program, flags | XDP_FLAGS_DRV_MODE, NULL) == 0)
+	driver_message = refusal;
+	int r = bpf_xdp_attach(index, program, flags | XDP_FLAGS_DRV_MODE, NULL);
+
+	driver_message = NULL;
+	libbpf_set_print(log);
+	if (r == 0)
 		return 0;
+	if (!refusal[0])
+		snprintf(refusal, XDP_FILTER_REFUSAL_BYTES, "%s", strerror(-r));
 	return bpf_xdp_attach(index, program, flags | XDP_FLAGS_SKB_MODE, NULL);
 }
 
-int xdp_filter_attach(const struct xdp_filter *f, const char *interface, struct netdev_error *error)
+int xdp_filter_attach(const struct xdp_filter *f, const char *interface,
+		      char refusal[XDP_FILTER_REFUSAL_BYTES], struct netdev_error *error)
 {
 	int index = (int)if_nametoindex(interface), program = xdp_filter_load(f);
 	struct attached old = find_attached(index);
@@ -140,8 +170,12 @@ int xdp_filter_attach(const struct xdp_filter *f, const char *interface, struct 
 	if (program < 0)
 		return netdev_fail(error, -EIO, "cannot load the XDP program for %s: %s", interface,
 				   strerror(-program));
+	refusal[0] = '\0';
+	/* The driver may accept the filter by now, and removing a generic one keeps the link up. */
+	if (old.mode == XDP_FLAGS_SKB_MODE && replace(index, old, PREFIX, -1, &info) == 0)
+		old.id = 0;
 	int r = old.id != 0 ? replace(index, old, PREFIX, program, &info)
-			    : attach_first(index, program);
+			    : attach_first(index, program, refusal);
 
 	close(program);
 	if (r == -EBUSY && old.id != 0)

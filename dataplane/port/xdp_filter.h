@@ -12,6 +12,8 @@
 
 #include "dataplane/port/netdev_device.h"
 
+#define XDP_FILTER_REFUSAL_BYTES 96u
+
 struct xdp_filter {
 	uint32_t ip;	     /* host byte order; 0 takes every frame */
 	uint16_t vlan;	     /* 0: none */
@@ -23,11 +25,12 @@ struct xdp_filter {
 int xdp_filter_load(const struct xdp_filter *f);
 
 /*
- * Attaches the filter in the driver if possible, and otherwise in the network stack. Returns 0, or
- * a negative errno with *error set. That is -EBUSY if the interface has another XDP program.
+ * Attaches the filter in the driver if possible, and otherwise in the network stack, with the
+ * driver's reason in `refusal`. Returns 0, or a negative errno with *error set. That is -EBUSY if
+ * the interface has another XDP program.
  */
 int xdp_filter_attach(const struct xdp_filter *f, const char *interface,
-		      struct netdev_error *error);
+		      char refusal[XDP_FILTER_REFUSAL_BYTES], struct netdev_error *error);
 
 /* Removes the filter for this address if the interface has it. Any other program stays. */
 void xdp_filter_detach(const char *interface, uint32_t ip);

@@ -675,7 +675,8 @@ static const struct ctl_command commands[] = {
 	{"hosted list", "", "List the hosted databases and their owners",
 	 NULL, options_status, hosted_command_list, 0, 0, CTL_LOOKS},
 	{"hosted status", "NAME", "Show the state of a hosted database on each node",
-	 "Figures and problems are shown only for the nodes on this machine.\n"
+	 "Figures and problems are shown only for the nodes of one machine. With a\n"
+	 "context, that is the owner's.\n"
 	 "Exits with 1 if no node serves the database, or 3 if it does not exist.",
 	 options_status, hosted_command_status, 1, 1, CTL_LOOKS},
 	{"hosted set", "NAME", "Change the memory budget, ports or options of a hosted database",

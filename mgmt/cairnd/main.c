@@ -15,9 +15,9 @@
 
 #include "dataplane/port/hugepage.h"
 #include "dataplane/port/netdev_device.h"
+#include "mgmt/cairnd/daemon/daemon.h"
 #include "mgmt/cairnd/node/config_machine.h"
 #include "mgmt/cairnd/node/driver_args.h"
-#include "mgmt/cairnd/daemon/daemon.h"
 #include "mgmt/common/config_edit.h"
 #include "mgmt/common/ctl_proto.h"
 #include "mgmt/common/log.h"
@@ -199,8 +199,13 @@ static int check_machine(const struct config *c, const char *file)
 			"  ignored: %s does not exist, so this file may be meant for another "
 			"machine\n",
 			c->node_data);
-	} else if (config_machine_lacks_port(c, file, &problem)) {
-		print_problem(&problem);
+	} else {
+		if (config_machine_lacks_port(c, file, &problem))
+			print_problem(&problem);
+		if (config_machine_cuts_off_host(c, file, &problem))
+			print_problem(&problem);
+		if (config_machine_lacks_memory(c, file, &problem))
+			print_problem(&problem);
 	}
 	if (!config_is_udp(c) && config_machine_lacks_pages(c, &problem))
 		print_problem(&problem);

@@ -71,6 +71,15 @@ int backup_argument_read_until(const struct ctl_call *call, uint64_t now_ms)
 			   source ? source : text);
 }
 
+void backup_argument_rewind(uint64_t until_ms)
+{
+	if (fetched.fd >= 0)
+		close(fetched.fd);
+	fetched = (struct backup_fetched) { .fd = -1 };
+	request.until_ms = until_ms;
+	request.is_explicit = true;
+}
+
 int backup_argument_decrypt(const char *source, int *ret_fd)
 {
 	request.now_ms = request.now_ms != 0 ? request.now_ms : clock_unix_ms();

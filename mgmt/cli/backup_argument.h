@@ -20,6 +20,9 @@ int backup_argument_read_until(const struct ctl_call *call, uint64_t now_ms);
 struct backup_request *backup_argument_request(void);
 const struct backup_fetched *backup_argument_fetched(void);
 
+/* Discards what was fetched, so that the source is read again as of this time. */
+void backup_argument_rewind(uint64_t until_ms);
+
 /* Opens the decrypted backup at its start. */
 int backup_argument_decrypt(const char *source, int *ret_fd);
 

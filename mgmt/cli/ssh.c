@@ -113,10 +113,10 @@ void ssh_share(void)
 	(void)atexit(await_cleaner);
 	/* ssh uses the first value of an option, so those in CAIRN_SSH take precedence. */
 	shared.before = ssh_user_command() ? ssh_user_command() : "";
-	chosen_cluster()->ssh =
-		pool_text("%s -o ControlMaster=auto -o ControlPath=%s/%%C -o ControlPersist=60 "
-			  "-o ConnectTimeout=60 -o ServerAliveInterval=20",
-			  user_command(), shared.directory);
+	chosen_cluster()->ssh = pool_text(
+		"%s -o ControlMaster=auto -o ControlPath=%s/%%C -o ControlPersist=60 "
+		"-o ConnectTimeout=60 -o ServerAliveInterval=20",
+		user_command(), shared.directory);
 }
 
 void ssh_disconnect(void)

@@ -25,8 +25,8 @@ void ssh_command(const char *cairnctl, const char *host, const char *const *word
 bool ssh_may_share(const char *host);
 
 /*
- * Makes later commands share their connections, by adding options to the SSH command. The connections
- * close when this process ends, even by a signal. Further calls have no effect.
+ * Makes later commands share their connections, by adding options to the SSH command. The
+ * connections close when this process ends, even by a signal. Further calls have no effect.
  */
 void ssh_share(void);
 

@@ -7,7 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "mgmt/common/service_address.h"
+#include "mgmt/common/host_routes.h"
 
 #define DIGITS	   "0123456789"
 #define HOST_CHARS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ.-_" DIGITS
@@ -83,8 +83,7 @@ static struct config_endpoint find_interface_address(bool allow_ipv6)
 		int family = i->ifa_addr && (i->ifa_flags & IFF_UP) ? i->ifa_addr->sa_family : 0;
 		struct sockaddr_storage address = { 0 };
 
-		if ((family != AF_INET && (family != AF_INET6 || !allow_ipv6)) ||
-		    strcmp(i->ifa_name, SERVICE_ADDRESS_LABEL) == 0)
+		if (family != AF_INET && (family != AF_INET6 || !allow_ipv6))
 			continue;
 		memcpy(&address, i->ifa_addr,
 		       family == AF_INET ? sizeof(struct sockaddr_in)
@@ -92,6 +91,8 @@ static struct config_endpoint find_interface_address(bool allow_ipv6)
 		struct config_endpoint e = config_endpoint_from_socket(&address);
 		bool is_link_local = e.is_ipv6 && e.ipv6[0] == 0xfe;
 
+		if (!e.is_ipv6 && host_routes_is_service(e.ip))
+			continue;
 		if (is_remote(&e) && !is_link_local &&
 		    (!is_remote(&best) || (best.is_ipv6 && !e.is_ipv6)))
 			best = e;

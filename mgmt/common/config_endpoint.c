@@ -106,6 +106,23 @@ bool config_endpoint_equal(const struct config_endpoint *a, const struct config_
 	       has_ipv6(a, b->ipv6);
 }
 
+/* The address "::" also accepts IPv4. */
+static bool covers(const struct config_endpoint *wide, const struct config_endpoint *other)
+{
+	static const uint8_t any[sizeof(wide->ipv6)];
+
+	if (wide->is_ipv6)
+		return memcmp(wide->ipv6, any, sizeof(any)) == 0;
+	return wide->ip == 0 && !other->is_ipv6;
+}
+
+bool config_endpoint_overlap(const struct config_endpoint *a, const struct config_endpoint *b)
+{
+	if (a->port == 0 || a->port != b->port)
+		return false;
+	return config_endpoint_equal(a, b) || covers(a, b) || covers(b, a);
+}
+
 bool config_endpoint_is_loopback(const struct config_endpoint *e)
 {
 	return e->is_ipv6 ? has_ipv6(e, &in6addr_loopback) : e->ip >> 24 == 127;

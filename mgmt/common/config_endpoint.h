@@ -34,6 +34,9 @@ const char *config_endpoint_host(const struct config_endpoint *e, char out[CONFI
 bool config_endpoint_equal(const struct config_endpoint *a, const struct config_endpoint *b);
 bool config_endpoint_is_loopback(const struct config_endpoint *e);
 
+/* Return whether two TCP listeners cannot both exist. A port of 0 overlaps with nothing. */
+bool config_endpoint_overlap(const struct config_endpoint *a, const struct config_endpoint *b);
+
 /* Return false for wildcard, multicast and reserved addresses. */
 bool config_endpoint_is_host(const struct config_endpoint *e);
 

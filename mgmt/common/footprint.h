@@ -51,6 +51,18 @@ static inline uint64_t footprint_disk_bytes(const struct config *c)
 	       c->cpu_workers;
 }
 
+/* Returns the free space for a second set of logs, which replace damaged ones. */
+static inline uint64_t footprint_spare_disk_bytes(const struct config *c)
+{
+	return c->storage_wal_bytes * c->cpu_workers;
+}
+
+/* Returns the disk space that a node should have. */
+static inline uint64_t footprint_advised_disk_bytes(const struct config *c)
+{
+	return footprint_disk_bytes(c) + footprint_spare_disk_bytes(c);
+}
+
 /* Sets the sizes of a worker's tables and buffers. Add any new size here, so that it is counted. */
 void footprint_set_tables(struct worker_config *w);
 

@@ -11,6 +11,9 @@
 
 #define GATEWAY_READY	1u /* it can become the primary */
 #define GATEWAY_PRIMARY 2u
+#define GATEWAY_COMPLAINS                                                       \
+	0x80u /* machines request [redis] address, but the node hears no holder \
+	       */
 
 /* This structure is also a part of the summaries that the daemons exchange. */
 struct gateway_entry {

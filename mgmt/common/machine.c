@@ -4,6 +4,7 @@
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/resource.h>
 #include <unistd.h>
 
 #include "replication/core/base.h"
@@ -156,6 +157,38 @@ uint64_t machine_memory_available(const char *root)
 
 	return min_u64(kib == 0 ? MACHINE_UNLIMITED : kib << 10,
 		       least_of_both(root, "memory", group_memory_available));
+}
+
+static uint64_t group_memory_high(const char *group)
+{
+	return read_number(group, "memory.high", "", MACHINE_UNLIMITED);
+}
+
+uint64_t machine_memory_high(const char *root)
+{
+	return least(root, "", group_memory_high);
+}
+
+bool machine_is_short_by_limit(const char *root)
+{
+	return least_of_both(root, "memory", group_memory_available) <
+	       read_number(root, "proc/meminfo", "MemAvailable:", MACHINE_UNLIMITED >> 10) << 10;
+}
+
+uint64_t machine_huge_bytes(const char *root)
+{
+	return read_number(root, "proc/meminfo", "Hugetlb:", 0) << 10;
+}
+
+struct machine_limit machine_mapping_limit(void)
+{
+	struct rlimit data = { RLIM_INFINITY, 0 }, space = { RLIM_INFINITY, 0 };
+
+	(void)getrlimit(RLIMIT_DATA, &data);
+	(void)getrlimit(RLIMIT_AS, &space);
+	if (data.rlim_cur < space.rlim_cur)
+		return (struct machine_limit) { data.rlim_cur, "LimitDATA (ulimit -d)" };
+	return (struct machine_limit) { space.rlim_cur, "LimitAS (ulimit -v)" };
 }
 
 uint64_t machine_memory_resident(const char *root, int pid)

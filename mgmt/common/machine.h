@@ -17,6 +17,23 @@
 /* Returns the control group's memory limit in bytes, or MACHINE_UNLIMITED. */
 uint64_t machine_memory_limit(const char *root);
 
+/* Likewise for memory.high, above which the kernel throttles the control group. */
+uint64_t machine_memory_high(const char *root);
+
+/* Returns whether a control group's limit, and not the machine, bounds the available memory. */
+bool machine_is_short_by_limit(const char *root);
+
+/* Returns the size of all reserved huge pages, whether they are in use or not. */
+uint64_t machine_huge_bytes(const char *root);
+
+struct machine_limit {
+	uint64_t bytes; /* or MACHINE_UNLIMITED */
+	const char *name;
+};
+
+/* Returns the lowest of this process's resource limits on the memory that it maps. */
+struct machine_limit machine_mapping_limit(void);
+
 /* Returns how many more bytes can be allocated now, or MACHINE_UNLIMITED if that is unknown. */
 uint64_t machine_memory_available(const char *root);
 

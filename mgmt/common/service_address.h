@@ -7,8 +7,6 @@
 #include "replication/core/space/hosted_space.h"
 
 #define SERVICE_ADDRESSES_MAX (HOSTED_MAX + 1u)
-/* getifaddrs() reports this instead of the interface, which tells them from the host's own. */
-#define SERVICE_ADDRESS_LABEL "cairn:service"
 
 struct service_address {
 	uint32_t ip;	   /* host byte order */

@@ -12,11 +12,14 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
+#include "mgmt/common/host_routes.h"
 #include "mgmt/os/waiter.h"
 
 #define MARK	    0xcau /* starts the target hardware address of an announcement */
 #define PACKETS_MAX 256u  /* per call */
 #define PROBE_MS    100u
+#define PROBES_MAX  12u /* of one check, for all its addresses */
+#define OLD_LABEL   "cairn:service"
 
 static uint32_t ip_of(const void *address)
 {
@@ -29,35 +32,42 @@ static const struct sockaddr_ll *hardware_of(const struct ifaddrs *a)
 								  : NULL;
 }
 
-static void consider(struct service_link *link, const struct ifaddrs *a)
+/* Keeps the interface that the kernel would route to. *rank is that of the present choice. */
+static void consider(struct service_link *link, const struct ifaddrs *a, uint64_t *rank)
 {
 	uint32_t own = ip_of(a->ifa_addr), hosts = ~ip_of(a->ifa_netmask);
+	char name[IFNAMSIZ];
 
-	if (strcmp(a->ifa_name, SERVICE_ADDRESS_LABEL) == 0) {
-		link->is_assigned |= own == link->ip;
+	if (own == link->ip && hosts == 0 && host_routes_is_service(own)) {
+		link->is_assigned = true;
+		link->has_old_label = strcmp(a->ifa_name, OLD_LABEL) == 0;
 		return;
 	}
 	if ((own | hosts) != (link->ip | hosts))
 		return;
 	link->is_reserved |= own == link->ip || (link->ip & hosts) == 0 || (~link->ip & hosts) == 0;
-	if (link->has_carrier)
+	snprintf(name, sizeof(name), "%.*s", (int)strcspn(a->ifa_name, ":"), a->ifa_name);
+	uint64_t own_rank = host_routes_rank(link->ip, (int)if_nametoindex(name));
+
+	if (own_rank < *rank || (own_rank == *rank && link->has_carrier))
 		return;
+	*rank = own_rank;
 	link->has_carrier = a->ifa_flags & IFF_LOWER_UP;
-	snprintf(link->name, sizeof(link->name), "%.*s", (int)strcspn(a->ifa_name, ":"),
-		 a->ifa_name);
+	memcpy(link->name, name, sizeof(name));
 }
 
 struct service_link service_link_find(uint32_t ip)
 {
 	struct service_link link = { .ip = ip };
 	struct ifaddrs *all;
+	uint64_t rank = 0;
 
 	if (getifaddrs(&all) < 0)
 		return link;
 	link.is_known = true;
 	for (const struct ifaddrs *a = all; a; a = a->ifa_next)
 		if (a->ifa_addr && a->ifa_addr->sa_family == AF_INET)
-			consider(&link, a);
+			consider(&link, a, &rank);
 	for (const struct ifaddrs *a = all; a; a = a->ifa_next) {
 		const struct sockaddr_ll *hardware = hardware_of(a);
 
@@ -101,6 +111,8 @@ int service_link_open(const struct service_link *link)
 {
 	struct sock_filter code[] = {
 		BPF_STMT(BPF_LD | BPF_ABS, offsetof(struct ether_arp, arp_spa)),
+		BPF_JUMP(BPF_JMP | BPF_JEQ, link->ip, 2, 0),
+		BPF_STMT(BPF_LD | BPF_ABS, offsetof(struct ether_arp, arp_tpa)),
 		BPF_JUMP(BPF_JMP | BPF_JEQ, link->ip, 0, 1),
 		BPF_STMT(BPF_RET, sizeof(struct ether_arp)),
 		BPF_STMT(BPF_RET, 0),
@@ -160,7 +172,8 @@ static bool is_own(const uint8_t *mac)
 	return found;
 }
 
-struct service_link_news service_link_receive(int fd, const struct config *c)
+struct service_link_news service_link_receive(const struct service_link *link, int fd,
+					      const struct config *c)
 {
 	struct service_link_news news = { .announcer = -1 };
 	struct ether_arp arp;
@@ -168,8 +181,10 @@ struct service_link_news service_link_receive(int fd, const struct config *c)
 	for (uint32_t i = 0; i < PACKETS_MAX && read(fd, &arp, sizeof(arp)) == sizeof(arp); i++) {
 		const uint8_t *mark = arp.arp_tha, *mac = arp.arp_sha;
 
-		if (mark[0] == MARK && mark[1] < NODES_MAX && mark[1] != c->node_id &&
-		    load_u32(mark + 2) == cluster_tag(c))
+		if (ntohl(load_u32(arp.arp_spa)) != link->ip)
+			news.is_requested = news.is_requested || !is_own(mac);
+		else if (mark[0] == MARK && mark[1] < NODES_MAX && mark[1] != c->node_id &&
+			 load_u32(mark + 2) == cluster_tag(c))
 			news.announcer = mark[1];
 		else if (!news.claimant[0] && !is_own(mac))
 			snprintf(news.claimant, sizeof(news.claimant),
@@ -191,19 +206,21 @@ struct probe {
 /* A node that already has the setting responds too, so a claim waits for its announcement. */
 static void probe_all(struct probe *all, int count, const struct config *c)
 {
-	struct waiter waiter = waiter_start(SERVICE_LINK_INTERVAL_MS + 3 * PROBE_MS, PROBE_MS);
+	struct waiter waiter = waiter_start(SERVICE_LINK_SLOWEST_MS + PROBE_MS, PROBE_MS);
+	uint32_t probes = 0;
 	bool is_open;
 
 	do {
 		is_open = count > 0 && clock_now_ms() - waiter.started_ms < 2ull * PROBE_MS;
 		for (struct probe *p = all; p < all + count; p++) {
-			struct service_link_news news = service_link_receive(p->fd, c);
+			struct service_link_news news = service_link_receive(&p->link, p->fd, c);
 
 			p->is_ours |= news.announcer >= 0;
 			if (news.claimant[0])
 				p->claim = news;
 			is_open |= p->claim.claimant[0] && !p->is_ours;
-			service_link_probe(&p->link, p->fd);
+			if (probes++ < PROBES_MAX)
+				service_link_probe(&p->link, p->fd);
 		}
 	} while (is_open && waiter_pause(&waiter));
 }

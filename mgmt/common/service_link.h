@@ -13,20 +13,29 @@
 
 #define SERVICE_LINK_INTERVAL_MS 500u /* between a holder's announcements */
 
+/*
+ * ARP inspection in switches disables a port that sends more than 15 packets per second. A node
+ * therefore spaces its packets, and announces each of many addresses less often.
+ */
+#define SERVICE_LINK_SPACING_MS 120u
+#define SERVICE_LINK_SLOWEST_MS (SERVICE_ADDRESSES_MAX * SERVICE_LINK_SPACING_MS)
+
 struct service_link {
 	uint32_t ip;
 	int index; /* of the interface whose subnet contains ip, or 0 */
 	char name[IFNAMSIZ];
 	uint8_t mac[6];
 	bool has_carrier;
-	bool is_assigned; /* the kernel has ip as a service address */
-	bool is_reserved; /* ip is the host's own, or the first or last of its subnet */
-	bool is_known;	  /* false if the interfaces could not be listed */
+	bool is_assigned;   /* the kernel has ip as a service address */
+	bool has_old_label; /* it was assigned by release 0.6.0 */
+	bool is_reserved;   /* ip is the host's own, or the first or last of its subnet */
+	bool is_known;	    /* false if the interfaces could not be listed */
 };
 
 struct service_link_news {
 	int announcer;	   /* another node of this cluster, or -1 */
 	char claimant[18]; /* the MAC address of another machine, or "" */
+	bool is_requested; /* another machine has sent an ARP packet to the address */
 };
 
 struct service_link service_link_find(uint32_t ip);
@@ -40,11 +49,13 @@ int service_link_open(const struct service_link *link);
 /* A probe (RFC 5227) makes any holder respond, and changes no ARP cache. */
 void service_link_probe(const struct service_link *link, int fd);
 void service_link_announce(const struct service_link *link, int fd, const struct config *c);
-struct service_link_news service_link_receive(int fd, const struct config *c);
+struct service_link_news service_link_receive(const struct service_link *link, int fd,
+					      const struct config *c);
 
 /*
  * Checks that this machine can hold the addresses that `next` adds to `old`, which may be NULL, and
- * that no foreign machine uses them. Blocks for less than a second. Returns 0, or -EINVAL and *p.
+ * that no foreign machine uses them. Blocks for up to 1.2 s.
+ * Returns 0, or -EINVAL and *p.
  */
 int service_link_check(const struct config *old, const struct config *next, struct problem *p);
 

@@ -72,10 +72,16 @@ void node_memory_divide(struct node *node)
 	uint64_t huge_bytes = huge ? hugepage_available_bytes("") : 0;
 	char path[CONFIG_PATH_BYTES + 32];
 	uint64_t limit = machine_memory_limit("");
+	uint64_t programs = footprint_of(node->config).programs;
 
-	/* The gateway has not started yet, and would find the unpopulated memory free. */
-	if (huge_bytes == 0)
-		bytes = min_u64(bytes, limit - min_u64(limit, footprint_of(node->config).programs));
+	/*
+	 * A node that has run keeps starting if only the estimate for its programs does not fit,
+	 * and cairnd warns about that. A new node leaves space for the gateway, which starts later.
+	 */
+	if (node->incarnation > 1)
+		bytes = min_u64(limit, bytes + min_u64(programs, UINT64_MAX - bytes));
+	else if (huge_bytes == 0)
+		bytes = min_u64(bytes, limit - min_u64(limit, programs));
 	config_runtime_path(node->config, EQUAL_FILE, path);
 	node->has_equal_stores = unlink(path) == 0;
 	for (struct node_worker *w = node->worker; w < node->worker + node->worker_count; w++) {
@@ -124,6 +130,28 @@ static void *map_memory(const struct node_worker *w, uint64_t bytes, uint64_t hu
 	return NULL;
 }
 
+/* The memory is available, so a limit on mappings or on overcommitment is the cause. */
+static void blame_refusal(uint64_t bytes, struct problem *p)
+{
+	struct machine_limit limit = machine_mapping_limit();
+
+	if (limit.bytes == MACHINE_UNLIMITED) {
+		problem_set(p, PROBLEM_NO_MEMORY, "the kernel refused to map %llu MiB for a worker",
+			    (unsigned long long)(bytes >> 20));
+		problem_cure(p,
+			     "set the sysctl vm.overcommit_memory to 0, or lower [memory] "
+			     "keys_max and value_bytes");
+		return;
+	}
+	problem_set(
+		p, PROBLEM_NO_MEMORY,
+		"the kernel refused to map %llu MiB for a worker, and %s limits the dataplane to "
+		"%llu MiB",
+		(unsigned long long)(bytes >> 20), limit.name,
+		(unsigned long long)(limit.bytes >> 20));
+	problem_cure(p, "raise that limit, or lower [memory] keys_max and value_bytes");
+}
+
 void *node_memory(struct node_worker *w, struct worker_config *config, struct idle *idle,
 		  struct problem *p)
 {
@@ -148,6 +176,10 @@ void *node_memory(struct node_worker *w, struct worker_config *config, struct id
 	}
 	if (mem)
 		return mem;
+	if (bytes <= available) {
+		blame_refusal(bytes, p);
+		return NULL;
+	}
 	problem_set(p, PROBLEM_NO_MEMORY,
 		    "a worker needs %llu MiB of memory, but only %llu MiB are available to it%s",
 		    (unsigned long long)(bytes >> 20), (unsigned long long)(available >> 20),

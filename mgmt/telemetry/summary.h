@@ -32,11 +32,15 @@
 #define SUMMARY_HOSTED_SERVER 0x04u /* a server program is installed */
 #define SUMMARY_HOSTED_TLS    0x08u /* a certificate is configured */
 
-/* Bits of summary_hosted.state. The ports are checked only while a database is being created. */
-#define SUMMARY_HOSTED_ROLE	0x0fu /* enum hosted_role + 1, or 0 if no host reports */
-#define SUMMARY_HOSTED_TROUBLE	0x10u
-#define SUMMARY_HOSTED_PORT	0x20u /* the node cannot listen on the port */
-#define SUMMARY_HOSTED_TLS_PORT 0x40u
+/*
+ * Bits of summary_hosted.state. While a database is being created, the ports are tested. Afterwards
+ * their bits mean that the owner is not listening, or that a setting of the node has the port.
+ */
+#define SUMMARY_HOSTED_ROLE	 0x0fu /* enum hosted_role + 1, or 0 if no host reports */
+#define SUMMARY_HOSTED_TROUBLE	 0x10u
+#define SUMMARY_HOSTED_PORT	 0x20u /* the node cannot listen on the port */
+#define SUMMARY_HOSTED_TLS_PORT	 0x40u
+#define SUMMARY_HOSTED_COMPLAINS 0x80u /* like GATEWAY_COMPLAINS */
 
 struct summary_hosted {
 	int32_t spare_kib, spare_keys, spare_log_kib; /* for all databases together */

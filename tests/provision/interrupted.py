@@ -433,8 +433,11 @@ def test_restore_hosted(desk, servers):
 
 def test_old_xdp(desk, servers):
     """A host of release 0.5.0, which reports no "shares_nics", cannot share its NIC."""
-    desk.shell(CREATE)
     desk.write("/root/old", OLD_HOST, "755")
+    share = "CAIRN_SSH=/root/old cairnctl {} --device af_xdp:eth0 {} 10.77.0.201/24"
+    refused(desk, servers, share.format("cluster create root@node0", "--addresses"), 5, "would cut")
+    desk.shell(CREATE)
+    refused(desk, servers, share.format("node add root@node3", "--address"), 5, "would cut")
     move = "cairnctl cluster device af_xdp:eth0 --node 0 --addresses 10.77.0.201/24 --dry-run"
     desk.shell(move)
     done = desk.shell(f"CAIRN_SSH=/root/old {move}", code=5)

@@ -5,6 +5,7 @@ address. The nodes have separate client and data networks. The test prints how l
 
 The case "pause" is a measurement, and runs only if it is named. Needs root."""
 import contextlib
+import json
 import os
 import re
 import select
@@ -27,6 +28,7 @@ from histories import Load
 
 DESK, GATEWAY, JOBS = "10.78.0.100", "10.78.0.50", "10.78.0.51"
 PORTS = {GATEWAY: 6379, JOBS: 6390}
+ETH_P_ARP = 0x0806
 
 
 def ip(arguments):
@@ -208,27 +210,59 @@ def idle_clients(site):
             expect(client.has_ended(), "the keepalive ends the connection")
 
 
+def open_arp():
+    link = socket.socket(socket.AF_PACKET, socket.SOCK_DGRAM, socket.htons(ETH_P_ARP))
+    link.bind(("clients", ETH_P_ARP))
+    return link
+
+
+def announce(link):
+    """The holder does not probe, so it learns of another machine only from that one's packets."""
+    address = socket.inet_aton(GATEWAY)
+    link.sendto(bytes.fromhex("0001 0800 06 04 0001 020000000064") + address + bytes(6) + address,
+                ("clients", ETH_P_ARP, 0, 0, b"\xff" * 6))
+    time.sleep(0.2)
+
+
+def guest(site):
+    """The address has no label of its own, and its holder sends no periodic probes."""
+    entries = json.loads(ip(f"-j -n {site.namespaces[site.holder()]} -4 address show eth1"))
+    expect({a["label"] for a in entries[0]["addr_info"]} == {"eth1"}, entries)
+    with open_arp() as link:
+        link.settimeout(60)
+        senders = [socket.inet_ntoa(link.recv(100)[14:18]) for _ in range(8)]
+    expect(GATEWAY in senders and "0.0.0.0" not in senders, senders)
+
+
 def foreign(site):
     ip(f"address add {GATEWAY}/32 dev clients")
-    site.await_warning("CAIRN-0165")
+    with open_arp() as link:
+        until(lambda: announce(link) or "CAIRN-0165" in site.lab.ctl("health").err, 60,
+              "health reports the foreign machine")
     for node in range(3):
         site.lab.ctl("lab", "kill", node, code=0)
     until(lambda: not site.holders(GATEWAY), 60, "the address expires")
     site.lab.ctl("lab", "start", "all", code=0)
     site.await_warning("no node announces")
+    site.lab.await_word("DEGRADED")
     expect(not site.holders(GATEWAY), "a starting cluster does not take a foreign address")
     ip(f"address del {GATEWAY}/32 dev clients")
     site.holder()
     site.await_warning("service address", False)
 
 
-def silent_link(site):
+@contextlib.contextmanager
+def silent_client_link(_, node):
     """The holder keeps its carrier, so only the other nodes can notice the fault."""
-    port = f"client{site.holder()}"
-    ip(f"link set {port} nomaster")
-    site.await_warning("no node announces")
-    ip(f"link set {port} master clients")
+    ip(f"link set client{node} nomaster")
+    yield
+    ip(f"link set client{node} master clients")
+
+
+def silent_link(site):
+    new = survive(site, silent_client_link)
     site.await_warning("service address", False)
+    expect(site.holder() == new, "the returning node leaves the address where it is")
 
 
 def two_holders(site):
@@ -275,7 +309,8 @@ def hosted(site):
     site.await_warning("not a hosted database")
     site.lab.ctl("hosted", "create", "jobs", "--port", PORTS[JOBS], "--memory", "16MiB", code=0)
     expect(f"{JOBS}:{PORTS[JOBS]}" in site.lab.ctl("hosted", "list").out, "it lists the address")
-    for count, fault in enumerate((power, stopped_daemon, client_link, data_link), 1):
+    for count, fault in enumerate((power, stopped_daemon, client_link, silent_client_link,
+                                   data_link), 1):
         site.settle()
         with Client(f"{JOBS}:{PORTS[JOBS]}") as client:
             client.says(count, "rpush", "queue", "job")
@@ -283,6 +318,8 @@ def hosted(site):
     site.settle()
     owner_without_link(site)
     site.settle()
+    dropped = site.lab.ctl("config", "set", "hosted.addresses=cache=10.78.0.52", "--dry-run").err
+    expect(f"removes the address jobs={JOBS}" in dropped, dropped)
     site.lab.ctl("config", "unset", "hosted.addresses", code=0)
     until(lambda: not site.holders(JOBS), 60, "the address is removed")
 
@@ -327,7 +364,8 @@ def pause(site):
         note(f"{name}: median {statistics.median(seconds)} s of {sorted(seconds)}")
 
 
-CASES = refusals, faults, idle_clients, foreign, silent_link, two_holders, read_only, hosted, full
+CASES = (refusals, guest, faults, idle_clients, foreign, silent_link, two_holders, read_only,
+         hosted, full)
 
 
 def test(build, names):

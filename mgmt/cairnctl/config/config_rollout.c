@@ -409,6 +409,30 @@ static int check_drivers(const struct rollout *o)
 	return CTL_EXIT_OK;
 }
 
+/* The setting is one list, so a user who gives one database an address may drop the others. */
+static void warn_of_dropped_addresses(const struct rollout *o)
+{
+	const json_t *change = NULL;
+
+	for (const struct target *t = o->node; t < o->node + NODES_MAX && !change; t++)
+		change = json_object_get(json_object_get(t->plan, "changes"), "hosted.addresses");
+	const char *at = ask_text(change, "from", ""), *next = ask_text(change, "to", "");
+
+	while (strchr(next, '=') && *(at += strspn(at, "\", ")) != '\0') {
+		int bytes = (int)strcspn(at, "\", "), name_bytes = (int)strcspn(at, "=");
+		bool is_kept = false;
+
+		for (const char *n = next; *(n += strspn(n, "\", ")); n += strcspn(n, "\", "))
+			is_kept |= strncmp(n, at, (size_t)name_bytes + 1) == 0;
+		if (!is_kept)
+			output_note(
+				"warning: this removes the address %.*s; to keep it, list all "
+				"addresses in hosted.addresses, separated by commas",
+				bytes, at);
+		at += bytes;
+	}
+}
+
 static json_t *list_changes(const struct rollout *o)
 {
 	json_t *rows = json_array(), *change;
@@ -681,6 +705,8 @@ static int prepare(struct rollout *o, bool dry_run)
 			rc = validate(o, &o->node[n]);
 	if (!rc)
 		rc = check_drivers(o);
+	if (!rc)
+		warn_of_dropped_addresses(o);
 	return rc ? rc : show_plan(o);
 }
 

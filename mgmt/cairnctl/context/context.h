@@ -40,7 +40,7 @@ bool context_is_valid(const json_t *context);
 bool context_exists(const char *name);
 int context_load(const char *name, json_t **ret_context);
 
-/* Unless CAIRN_SSH is set, sets it to the context's SSH command. */
+/* Unless CAIRN_SSH is set, uses the context's SSH command from now on. */
 void context_use_ssh(const json_t *context);
 
 /* Sets and returns the context from which the command got its hosts. Initially it is NULL. */

@@ -30,6 +30,25 @@ static bool is_about_members(const struct ctl_call *call)
 
 /* ---- choosing a host ------------------------------------------------------------------------- */
 
+/* Only the owner of a hosted database has the figures for its clients and its log. */
+static bool knows_less_than_owner(const struct ctl_call *call, const json_t *status)
+{
+	const json_t *database;
+	size_t i;
+
+	if (!args_is_command(call, "hosted status"))
+		return false;
+	json_array_foreach(json_object_get(status, CTL_FIELD_HOSTED), i, database)
+	{
+		const json_t *owner = json_object_get(database, "owner");
+
+		if (strcmp(ask_text(database, "name", ""), call->argument[0]) == 0)
+			return json_is_integer(owner) &&
+			       (uint64_t)json_integer_value(owner) != ask_node_id(status);
+	}
+	return false;
+}
+
 /* A command that removes or drains a node should not depend on that node. */
 static bool is_good_choice(const struct ctl_call *call, const json_t *status)
 {
@@ -83,6 +102,8 @@ static struct choice choose(const struct ctl_call *call, json_t *context, const 
 			choice.reasons = pool_text("%s\n  %s: %s", choice.reasons, host, reason);
 		} else if (is_good_choice(call, status)) {
 			choice.host = host;
+			if (knows_less_than_owner(call, status))
+				continue;
 			(void)context_update(context, host, status);
 			note_unknown_members(context, status);
 			break;

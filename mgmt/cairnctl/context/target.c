@@ -100,8 +100,10 @@ static const char **field_of(enum source_kind kind)
 {
 	struct chosen *c = chosen_cluster();
 	const char **const fields[] = {
-		[SOURCE_CONTEXT] = &c->context,	    [SOURCE_HOST] = &c->host,
-		[SOURCE_ENDPOINTS] = &c->endpoints, [SOURCE_SOCKET] = &c->socket,
+		[SOURCE_CONTEXT] = &c->context,
+		[SOURCE_HOST] = &c->host,
+		[SOURCE_ENDPOINTS] = &c->endpoints,
+		[SOURCE_SOCKET] = &c->socket,
 		[SOURCE_LAB] = &c->lab,
 	};
 

@@ -6,10 +6,12 @@
 #include "mgmt/cli/ask.h"
 #include "mgmt/cli/change.h"
 #include "mgmt/cli/members.h"
+#include "mgmt/cli/pool.h"
 #include "mgmt/kv/kv_event.h"
 #include "mgmt/os/waiter.h"
 
 #define EVICTION_MS 10000u /* without progress, after which nothing is left to evict */
+#define SETTLE_MS   2500u  /* in which every node reports on a new port */
 #define STANDBY_MS  5000u  /* for which a handover waits for a standby */
 
 /* Returns the definition if it is still the one with this ID, or NULL. */
@@ -179,6 +181,66 @@ static bool has_ports(const struct hosted_owner *o, const struct hosted_definiti
 	return o->port == d->port && o->tls_port == d->tls_port;
 }
 
+static int check_free(const struct manager *m, uint16_t port, uint16_t old_port)
+{
+	const char *setting =
+		ask_text(json_object_get(m->best, "taken_ports"), pool_text("%u", port), NULL);
+
+	if (!setting || port == old_port)
+		return CTL_EXIT_OK;
+	return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0482", "choose another port",
+			   "%s already uses port %u on %s; nothing was changed", setting, port,
+			   ask_text(m->best, "name", "this node"));
+}
+
+static const json_t *find_port_conflict(const json_t *database)
+{
+	const json_t *node;
+	size_t i;
+
+	json_array_foreach(json_object_get(database, "nodes"), i, node)
+	{
+		if (json_is_true(json_object_get(node, "port_in_use")) ||
+		    json_is_true(json_object_get(node, "tls_port_in_use")))
+			return node;
+	}
+	return NULL;
+}
+
+/* New ports are on trial until the owner listens on them, and no node has reported a conflict. */
+static int try_ports(struct manager *m, const struct hosted_definition *next)
+{
+	struct waiter waiter = waiter_start(max_u64(m->wait_ms, 2 * SETTLE_MS), WAITER_BACKOFF);
+	uint64_t clear_ms = waiter.started_ms, blocked_ms = waiter.started_ms;
+	const json_t *conflict;
+
+	do {
+		struct hosted_owner owner;
+		bool listens = manager_read_owner(m, m->name, &owner) &&
+			       owner.role == HOSTED_ROLE_OWNER && has_ports(&owner, next);
+
+		manager_refresh(m);
+		conflict = find_port_conflict(manager_database(m->best, m->name));
+		*(conflict ? &blocked_ms : &clear_ms) = clock_now_ms();
+		if (listens && clear_ms >= blocked_ms + SETTLE_MS)
+			return CTL_EXIT_OK;
+	} while (blocked_ms < clear_ms + SETTLE_MS && waiter_pause(&waiter));
+	if (conflict)
+		return check_node_ports(conflict, next);
+	return output_fail(CTL_EXIT_FAILED, "CAIRN-0486", "run cairnctl hosted status",
+			   "no node has served %s on its new port in time", m->name);
+}
+
+/* Returns `rc`, the reason for the rollback, unless the rollback fails too. */
+static int roll_back(struct manager *m, struct hosted_definition *old, bool has_moved, int rc)
+{
+	if (manager_update(m, restore_definition, old) != CTL_EXIT_OK ||
+	    (has_moved && await_owner(m, old, has_ports) != CTL_EXIT_OK))
+		return CTL_EXIT_FAILED;
+	output_note("%s has its previous settings again", m->name);
+	return rc;
+}
+
 static int set(struct manager *m)
 {
 	struct hosted_definition old, next;
@@ -197,7 +259,14 @@ static int set(struct manager *m)
 	next = old;
 	rc = check_read_options(m->call, &next);
 	bool grows = needs_more(&next, &old);
+	bool moves = next.port != old.port || next.tls_port != old.tls_port;
+	/* A database that does not serve has no working ports to return to. */
+	bool is_on_trial =
+		m->wait_ms != 0 &&
+		json_is_true(json_object_get(manager_database(m->best, m->name), "serving"));
 
+	rc = rc ? rc : check_free(m, next.port, old.port);
+	rc = rc ? rc : check_free(m, next.tls_port, old.tls_port);
 	if (!rc &&
 	    (grows || next.tls_port != old.tls_port || next.has_short_log != old.has_short_log))
 		rc = check_nodes(m, &next);
@@ -211,15 +280,15 @@ static int set(struct manager *m)
 
 	if (grows)
 		rc = check_reservation(m, &next);
+	if (!rc && moves && is_on_trial)
+		rc = try_ports(m, &next);
 	if (!rc && shrinks && next.eviction != 0)
 		rc = await_eviction(m, &next);
-	if (rc) {
-		(void)manager_update(m, restore_definition, &old);
-		return rc;
-	}
+	if (rc)
+		return roll_back(m, &old, moves && is_on_trial, rc);
 	if (shrinks)
 		rc = release_space(m, &next);
-	if (!rc && (next.port != old.port || next.tls_port != old.tls_port))
+	if (!rc && moves)
 		rc = await_owner(m, &next, has_ports);
 	return rc ? rc : show_when_ready(m, &next);
 }

@@ -440,6 +440,17 @@ static const char *find_unaware(const struct manager *m, const json_t *database)
 	return NULL;
 }
 
+int check_node_ports(const json_t *node, const struct hosted_definition *d)
+{
+	if (!is_set(node, "port_in_use") && !is_set(node, "tls_port_in_use"))
+		return CTL_EXIT_OK;
+	return output_fail(
+		CTL_EXIT_CONFLICT, "CAIRN-0482",
+		"choose a port that is free on every data node, and check [hosted] listen",
+		"%s cannot listen on port %u", ask_text(node, "name", "?"),
+		is_set(node, "port_in_use") && d->port != 0 ? d->port : d->tls_port);
+}
+
 int check_reservation(struct manager *m, const struct hosted_definition *d)
 {
 	struct waiter waiter = waiter_start(MANAGER_REPORT_MS, WAITER_BACKOFF);
@@ -455,15 +466,12 @@ int check_reservation(struct manager *m, const struct hosted_definition *d)
 					   "%s did not confirm the reservation",
 					   find_unaware(m, manager_current(m, d)));
 	}
+	bool is_new = strcmp(ask_text(manager_current(m, d), "phase", ""), "creating") == 0;
+
 	json_array_foreach(json_object_get(manager_current(m, d), "nodes"), i, node)
 	{
-		if (is_set(node, "port_in_use") || is_set(node, "tls_port_in_use"))
-			return output_fail(
-				CTL_EXIT_CONFLICT, "CAIRN-0482",
-				"choose a port that is free on every data node, and check "
-				"[hosted] listen",
-				"%s cannot listen on port %u", ask_text(node, "name", "?"),
-				is_set(node, "port_in_use") ? d->port : d->tls_port);
+		if (is_new && check_node_ports(node, d) != CTL_EXIT_OK)
+			return CTL_EXIT_CONFLICT;
 	}
 	return check_capacity(m, &m->catalog, d);
 }

@@ -97,6 +97,9 @@ void check_set_events(struct hosted_definition *d, const char *letters);
 /* Checks the ports of d against the other databases in the catalog. */
 int check_ports(const struct hosted_catalog *catalog, const struct hosted_definition *d);
 
+/* Fails if this element of a database's "nodes" cannot listen on a port of d. */
+int check_node_ports(const json_t *node, const struct hosted_definition *d);
+
 /* Waits until every data node reports, and checks that each could run d. */
 int check_nodes(struct manager *m, const struct hosted_definition *d);
 

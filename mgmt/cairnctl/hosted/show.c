@@ -38,7 +38,8 @@ static const json_t *entry_of(const struct manager *m, const json_t *node, const
 static void add_owner(struct manager *m, json_t *database, bool is_expected)
 {
 	const char *name = ask_text(database, "name", "");
-	bool is_live = is_expected || json_is_integer(json_object_get(database, "owner"));
+	bool was_known = json_is_integer(json_object_get(database, "owner"));
+	bool is_live = is_expected || was_known;
 	struct hosted_owner o;
 
 	json_object_set_new(database, "host", json_null());
@@ -52,6 +53,9 @@ static void add_owner(struct manager *m, json_t *database, bool is_expected)
 	json_object_set_new(database, "standbys", standbys);
 	json_object_set_new(database, "owner", json_integer(o.node));
 	json_object_set_new(database, "host", json_string(o.host));
+	if (!was_known)
+		json_object_set_new(database, "serving",
+				    json_boolean(o.port != 0 || o.tls_port != 0));
 }
 
 /* Returns a new object: the definition, with what each node reports in "nodes". */
@@ -71,6 +75,7 @@ static json_t *describe(struct manager *m, const json_t *seen, bool is_expected)
 					      "reserved_bytes",
 					      "reserved_keys",
 					      "owner",
+					      "serving",
 					      "standbys",
 					      "keys",
 					      "memory_bytes",
@@ -125,10 +130,29 @@ static void set_size(json_t *row, const char *column, const json_t *object, cons
 			json_string(manager_size((int64_t)ask_number(object, field), text)));
 }
 
+/* A cairnd before 0.7.0 does not report whether the owner listens. */
+static bool is_serving(const json_t *database)
+{
+	return json_is_integer(json_object_get(database, "owner")) &&
+	       !json_is_false(json_object_get(database, "serving"));
+}
+
+static const char *state_of(const json_t *database)
+{
+	const char *phase = ask_text(database, "phase", "");
+
+	if (strcmp(phase, "creating") == 0)
+		return "CREATING";
+	if (strcmp(phase, "deleting") == 0)
+		return "DELETING";
+	if (!json_is_integer(json_object_get(database, "owner")))
+		return "NO_OWNER";
+	return is_serving(database) ? "SERVING" : "NOT_LISTENING";
+}
+
 static json_t *list_row(const json_t *database)
 {
-	const char *phase = ask_text(database, "phase", ""),
-		   *host = ask_text(database, "address", ask_text(database, "host", NULL));
+	const char *host = ask_text(database, "address", ask_text(database, "host", NULL));
 	const json_t *owner = json_object_get(database, "owner"), *node;
 	unsigned port = (unsigned)ask_number(database, "port");
 	json_t *row = json_pack("{s:O, s:O, s:O, s:i}", "NAME", json_object_get(database, "name"),
@@ -137,11 +161,7 @@ static json_t *list_row(const json_t *database)
 				(int)json_array_size(json_object_get(database, "standbys")));
 	size_t i;
 
-	json_object_set_new(row, "STATE",
-			    json_string(strcmp(phase, "creating") == 0	 ? "CREATING"
-					: strcmp(phase, "deleting") == 0 ? "DELETING"
-					: json_is_integer(owner)	 ? "SERVING"
-									 : "NO_OWNER"));
+	json_object_set_new(row, "STATE", json_string(state_of(database)));
 	json_array_foreach(json_object_get(database, "nodes"), i, node)
 	{
 		if (json_equal(json_object_get(node, "node"), owner))
@@ -325,7 +345,7 @@ static int status(struct manager *m)
 	if (!seen)
 		return manager_fail_missing(m);
 	json_t *database = describe(m, seen, false);
-	bool serves = json_is_integer(json_object_get(database, "owner"));
+	bool serves = is_serving(database);
 
 	if (m->call->format == CTL_JSON)
 		rc = output_json("cairn.hosted-status/1", json_incref(database));

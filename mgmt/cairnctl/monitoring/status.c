@@ -411,6 +411,47 @@ static bool replicas_differ(const json_t *answers)
 	return false;
 }
 
+/* A holder cannot tell whether it is reachable, so only another node's report refutes a loss. */
+static bool is_holder_heard(const json_t *answers, const json_t *address)
+{
+	const json_t *answer, *a;
+	size_t i, k;
+
+	json_array_foreach((json_t *)answers, i, answer)
+	{
+		json_array_foreach(json_object_get(answer, "addresses"), k, a)
+		{
+			const json_t *holder = json_object_get(a, "holder");
+			bool is_remote = json_is_integer(holder) &&
+					 !json_equal(holder, group(answer, CTL_FIELD_NODE, "id"));
+
+			if (is_remote && json_equal(json_object_get(a, "address"), address))
+				return true;
+		}
+	}
+	return false;
+}
+
+/* Returns whether no node serves a hosted database or a service address. */
+static bool lacks_service(const json_t *answers)
+{
+	const json_t *answer, *a;
+	size_t i, k;
+
+	json_array_foreach((json_t *)answers, i, answer)
+	{
+		if (members_has_warning(answer, PROBLEM_HOSTED_NO_OWNER))
+			return true;
+		json_array_foreach(json_object_get(answer, "addresses"), k, a)
+		{
+			if (json_is_true(json_object_get(a, "missing")) &&
+			    !is_holder_heard(answers, json_object_get(a, "address")))
+				return true;
+		}
+	}
+	return false;
+}
+
 static bool reports(const json_t *answer, const char *status)
 {
 	return members_state_is(json_object_get(answer, CTL_FIELD_CLUSTER), status);
@@ -467,7 +508,8 @@ const char *status_word(const json_t *answers)
 	     strcmp(status, CTL_CLUSTER_DEGRADED) == 0) &&
 	    replicas_differ(answers))
 		return CTL_CLUSTER_INCONSISTENT;
-	if (strcmp(status, CTL_CLUSTER_HEALTHY) == 0 && idle_member(answers))
+	if (strcmp(status, CTL_CLUSTER_HEALTHY) == 0 &&
+	    (idle_member(answers) || lacks_service(answers)))
 		return CTL_CLUSTER_DEGRADED;
 	if (strcmp(status, CTL_CLUSTER_HEALTHY) == 0 &&
 	    (any_warning(answers) || other_cluster(answers)))

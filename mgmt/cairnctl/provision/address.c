@@ -6,6 +6,7 @@
 
 #include "mgmt/cairnctl/config/config_rollout.h"
 #include "mgmt/cairnctl/context/context.h"
+#include "mgmt/cairnctl/provision/admit.h"
 #include "mgmt/cairnctl/provision/inherit.h"
 #include "mgmt/cairnctl/provision/network.h"
 #include "mgmt/cairnctl/provision/plan.h"
@@ -98,23 +99,6 @@ static int find_node(struct move *m)
 	return rc ? rc : args_add(&m->call, &node_option, m->node);
 }
 
-static int check_free(const struct move *m)
-{
-	const json_t *member;
-	size_t i;
-
-	json_array_foreach(json_object_get(m->members, CTL_FIELD_MEMBERS), i, member)
-	{
-		if (member != members_find(m->members, m->node) &&
-		    strcmp(ask_text(member, "address", ""), m->ip) == 0)
-			return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0315",
-					   "choose another address",
-					   "%s already has the address %s; nothing was changed",
-					   ask_text(member, "name", "?"), m->ip);
-	}
-	return CTL_EXIT_OK;
-}
-
 static int change_settings(const struct move *m)
 {
 	json_t *sockets = pool_keep(json_pack("[s]", pool_text("ssh:%s", m->host))), *value;
@@ -196,7 +180,10 @@ int provision_address(const struct ctl_call *call)
 	if (!rc)
 		rc = find_node(&m);
 	if (!rc)
-		rc = check_free(&m);
+		rc = admit_address(m.members,
+				   1u << members_number(members_find(m.members, m.node)) %
+						   NODES_MAX,
+				   m.ip, "choose another address");
 	if (!rc)
 		rc = change_settings(&m);
 	return rc || args_option(call, "dry-run") ? rc : await_move(&m, wait_ms);

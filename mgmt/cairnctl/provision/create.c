@@ -125,6 +125,7 @@ static int make_plan(struct create *c)
 	for (size_t i = 0; i < c->count && !rc; i++) {
 		json_t *settings = c->shared;
 
+		c->hosts[i].purpose = from_backup_purpose(&c->backup);
 		rc = from_backup_adapt(&c->backup, &c->hosts[i], &settings);
 		if (!rc)
 			rc = plan_configure(&c->hosts[i], settings, c->hosts, c->count,
@@ -216,9 +217,11 @@ static int inspect_and_plan(struct create *c)
 		if (!committed && fleet_is_committed(h))
 			committed = h;
 	}
-	if (committed && from_backup_check(&c->backup, committed) != CTL_EXIT_OK)
-		return CTL_EXIT_CONFLICT;
-	return committed ? recall_plan(c, committed) : make_plan(c);
+	if (!committed)
+		return make_plan(c);
+	int rc = from_backup_check(c->call, &c->backup, committed);
+
+	return rc ? rc : recall_plan(c, committed);
 }
 
 /*

@@ -8,6 +8,7 @@
 
 #include "mgmt/cairnctl/config/config_rollout.h"
 #include "mgmt/cairnctl/context/context.h"
+#include "mgmt/cairnctl/provision/admit.h"
 #include "mgmt/cairnctl/provision/network.h"
 #include "mgmt/cairnctl/provision/pinning.h"
 #include "mgmt/cairnctl/provision/plan.h"
@@ -154,17 +155,13 @@ static void list_changes(const struct move *m, const struct fleet_host *h, bool 
 /* The nodes move one at a time, so none can take an address that another has or will get. */
 static int check_free(const struct move *m, const struct fleet_host *h)
 {
-	bool taken = false;
-
-	for (uint32_t n = 0; n < NODES_MAX; n++)
-		taken |= n != h->node &&
-			 strcmp(ask_text(members_at(m->status, n), "address", ""), plan_ip(h)) == 0;
 	for (const struct fleet_host *other = m->hosts; other < h; other++)
-		taken |= strcmp(plan_ip(other), plan_ip(h)) == 0;
-	return !taken ? CTL_EXIT_OK
-		      : output_fail(CTL_EXIT_CONFLICT, "CAIRN-0315", "choose another address",
-				    "two nodes would have the address %s; nothing was changed",
-				    plan_ip(h));
+		if (strcmp(plan_ip(other), plan_ip(h)) == 0)
+			return output_fail(
+				CTL_EXIT_CONFLICT, "CAIRN-0315", "choose another address",
+				"two nodes would have the address %s; nothing was changed",
+				plan_ip(h));
+	return admit_address(m->status, 1u << h->node, plan_ip(h), "choose another address");
 }
 
 static int plan_host(struct move *m, struct fleet_host *h, const char *address)

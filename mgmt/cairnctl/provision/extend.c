@@ -12,6 +12,7 @@
 
 #include "mgmt/cairnctl/config/config_rollout.h"
 #include "mgmt/cairnctl/context/context.h"
+#include "mgmt/cairnctl/provision/admit.h"
 #include "mgmt/cairnctl/provision/certificate.h"
 #include "mgmt/cairnctl/provision/inherit.h"
 #include "mgmt/cairnctl/provision/installer.h"
@@ -32,7 +33,9 @@
 #include "mgmt/common/backup_schedule.h"
 #include "mgmt/os/waiter.h"
 
-#define POLL_MS 500u
+#define POLL_MS		500u
+#define PURPOSE_ADD	"add a node"
+#define PURPOSE_REPLACE "replace node " /* is followed by its ID, a comma and its name */
 
 struct extend {
 	const struct ctl_call *call;
@@ -209,17 +212,18 @@ static uint64_t find_conflict(const struct extend *e)
 static int check_conflicts(const struct extend *e)
 {
 	uint64_t node = find_conflict(e);
-	bool named = has_new_name(e, member_of(e, node));
+	uint32_t exempt = 1u << e->host.node;
 
-	if (node == NODES_MAX)
-		return CTL_EXIT_OK;
-	return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0315",
-			   named ? "choose another with --set node.name=NAME"
-				 : "choose another with --address or, if that node is lost, "
-				   "use cairnctl node replace",
-			   "node %" PRIu64 " already has the %s %s; nothing was changed", node,
-			   named ? "name" : "address",
-			   named ? plan_node_name(&e->host) : plan_ip(&e->host));
+	if (has_new_name(e, member_of(e, node)))
+		return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0315",
+				   "choose another with --set node.name=NAME",
+				   "node %" PRIu64 " already has the name %s; nothing was changed",
+				   node, plan_node_name(&e->host));
+	if (is_removed_first(e, member_of(e, e->old_node)))
+		exempt |= 1u << e->old_node;
+	return admit_address(e->status, exempt, plan_ip(&e->host),
+			     "choose another with --address or, if that node is lost, use cairnctl "
+			     "node replace");
 }
 
 /* Returns true if an earlier command has left a plan for joining this cluster on the host. */
@@ -234,6 +238,55 @@ static bool replaces_witness(const struct extend *e)
 	return strcmp(ask_text(member_of(e, e->old_node), "role", ""), "witness") == 0;
 }
 
+static const char *purpose_of(const struct extend *e)
+{
+	if (!e->old)
+		return PURPOSE_ADD;
+	if (e->old_node == NODES_MAX)
+		return ask_text(e->host.facts, "purpose", NULL);
+	return pool_text(PURPOSE_REPLACE "%" PRIu64 ", %s", e->old_node,
+			 members_name(e->status, e->old_node));
+}
+
+static bool are_all_heard(const struct extend *e)
+{
+	for (uint64_t node = 0; node < NODES_MAX; node++)
+		if (node != e->host.node && member_of(e, node) &&
+		    !json_is_true(json_object_get(member_of(e, node), "heard")))
+			return false;
+	return true;
+}
+
+/*
+ * A node to replace that is not a member was either removed by an earlier command or misspelt. The
+ * host tells which, unless it was prepared before release 0.7.0 or runs such a release.
+ */
+static int check_missing_node(const struct extend *e)
+{
+	const char *purpose = ask_text(e->host.facts, "purpose", NULL);
+	const json_t *settings = json_object_get(e->host.facts, "settings");
+
+	if (!e->old || members_find(e->status, e->old) ||
+	    strcmp(e->old, plan_text(settings, "node.name", "")) == 0 ||
+	    strcmp(e->old, pool_text("%" PRIu64, ask_number(e->host.facts, "node"))) == 0)
+		return CTL_EXIT_OK;
+	if (!purpose && are_all_heard(e)) {
+		output_note(
+			"warning CAIRN-0604: the cluster has no node '%s', so no node is removed",
+			e->old);
+		return CTL_EXIT_OK;
+	}
+	if (!purpose || !string_starts_with(purpose, PURPOSE_REPLACE))
+		return members_fail(e->status, e->old);
+	const char *name = strrchr(purpose, ' ') + 1;
+
+	if (strcmp(e->old, name) != 0 &&
+	    strcmp(purpose, pool_text(PURPOSE_REPLACE "%s, %s", e->old, name)) != 0)
+		return members_fail(e->status, e->old);
+	output_note("node '%s' has already been removed", e->old);
+	return CTL_EXIT_OK;
+}
+
 static int make_plan(struct extend *e)
 {
 	bool earlier = has_earlier_plan(e), removed = e->old && e->old_node == NODES_MAX;
@@ -241,6 +294,7 @@ static int make_plan(struct extend *e)
 
 	if (removed && !earlier)
 		return members_fail(e->status, e->old);
+	e->host.purpose = purpose_of(e);
 	if (earlier)
 		plan_recall(&e->host);
 	/* The lowest free ID may be that of the old node, which the earlier command removed. */
@@ -360,8 +414,6 @@ static int recall_plan(struct extend *e)
 			fleet_name(&e->host), e->old);
 	output_note("continuing with %s; the host keeps the settings that it has",
 		    plan_node_name(&e->host));
-	if (e->old && !members_find(e->status, e->old))
-		output_note("the cluster has no node '%s', so no node is removed", e->old);
 	return check_conflicts(e);
 }
 
@@ -457,6 +509,9 @@ static int inspect_and_plan(struct extend *e)
 		e->old_node = NODES_MAX;
 	if (fleet_state_is(&e->host, STEP_OCCUPIED) || fleet_state_is(&e->host, STEP_NO_LOGS))
 		return fleet_refuse(&e->host);
+	rc = has_earlier_plan(e) ? check_missing_node(e) : CTL_EXIT_OK;
+	if (rc)
+		return rc;
 	if (fleet_is_committed(&e->host))
 		return recall_plan(e);
 	rc = check_old_node(e);
@@ -614,6 +669,63 @@ static int carry_out(struct extend *e)
 	return rc ? rc : await_service(e);
 }
 
+/* ---- settings that change meanwhile ---------------------------------------------------------- */
+
+/* A command that changes the settings holds the restart lock of every node that it has chosen. */
+static void await_rollout(const struct extend *e)
+{
+	for (struct waiter waiter = waiter_start(e->wait_ms, POLL_MS);;) {
+		struct process c = { 0 };
+
+		if (hosts_run(e->model.name, (const char *[]) { "api", CTL_PATH_CONFIG, NULL },
+			      &c) ||
+		    !json_is_true(json_object_get(pool_json(&c), "locked")) ||
+		    !waiter_pause(&waiter))
+			return;
+	}
+}
+
+/* `config set` does not reach a node that was not a member when that command began. */
+static int follow_model(const struct extend *e)
+{
+	struct fleet_host model = { .name = e->model.name };
+	const char *name;
+	json_t *value;
+
+	if (!e->config)
+		return CTL_EXIT_OK;
+	await_rollout(e);
+	int rc = fleet_inspect(&model, STEP_DATA_DEFAULT);
+
+	if (rc)
+		return rc;
+	json_t *changes = inherit_changes(&e->model, json_object_get(model.facts, "settings"),
+					  &e->host, e->overrides);
+
+	json_object_foreach(changes, name, value)
+	{
+		const char *text = json_string_value(value), *verb = text ? "set" : "unset";
+		const char *setting = text ? pool_text("%s=%s", name, text) : name;
+		const char *node = pool_text("--node=%u", e->host.node);
+		struct process c = { .show_errors = true };
+
+		output_note("%s: copying %s, which has changed meanwhile", fleet_name(&e->host),
+			    name);
+		if (hosts_run(e->host.name,
+			      (const char *[]) { "config", verb, setting, node, "--yes",
+						 wait_option(e), NULL },
+			      &c))
+			return output_fail(
+				CTL_EXIT_FAILED, "CAIRN-0926",
+				pool_text("run: cairnctl config %s '%s'", verb, setting),
+				"%s is in service, but still has the previous value of %s",
+				plan_node_name(&e->host), name);
+	}
+	return CTL_EXIT_OK;
+}
+
+/* ---- the command ----------------------------------------------------------------------------- */
+
 static void update_context(const struct extend *e)
 {
 	json_t *context = context_of_cluster(cluster_text(e->status, "id"));
@@ -654,6 +766,9 @@ static int extend(const struct ctl_call *call, const char *old, const char *host
 			return rc;
 		publish_hosts(&e.host, 1);
 		update_context(&e);
+		rc = follow_model(&e);
+		if (rc)
+			return rc;
 		output_note("%s is in service as node %u at %s:%s", plan_node_name(&e.host),
 			    e.host.node, plan_ip(&e.host),
 			    plan_text(e.host.settings, "net.port", "7400"));

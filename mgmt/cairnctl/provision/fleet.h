@@ -25,6 +25,7 @@ struct fleet_host {
 	const char *address;	 /* has a prefix length unless the device is udp: */
 	uint16_t vlan;		 /* of the probe */
 	json_t *settings;	 /* name to TOML text */
+	const char *purpose;	 /* see STEP_PURPOSE; may be NULL */
 	uint64_t versions_above; /* not 0 if the cluster is created for a backup */
 	bool may_be_full;	 /* it holds a backup, so a lack of space is only a warning */
 

@@ -9,7 +9,9 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "mgmt/backup/destination/moment.h"
 #include "mgmt/backup/file/disposable_keys.h"
+#include "mgmt/cairnctl/context/context.h"
 #include "mgmt/cairnctl/provision/inherit.h"
 #include "mgmt/cairnctl/provision/plan.h"
 #include "mgmt/cairnctl/provision/step.h"
@@ -23,6 +25,7 @@
 #include "mgmt/os/waiter.h"
 
 #define POLL_MS 500u
+#define PURPOSE "restore the state as of "
 
 /* ---- reading --------------------------------------------------------------------------------- */
 
@@ -254,13 +257,59 @@ uint64_t from_backup_cluster_id(const struct from_backup *b, uint64_t random)
 			 : random;
 }
 
-int from_backup_check(const struct from_backup *b, const struct fleet_host *host)
+const char *from_backup_purpose(const struct from_backup *b)
 {
-	const char *cluster = ask_text(host->facts, "cluster", "");
+	uint64_t time_ms = backup_argument_fetched()->time_ms;
+	char text[BACKUP_MOMENT_BYTES];
+
+	return b->source && time_ms != 0
+		       ? pool_text(PURPOSE "%s", backup_moment_text(time_ms, text))
+		       : NULL;
+}
+
+static bool is_planned_for(const struct from_backup *b, const char *cluster)
+{
 	uint64_t id = strtoull(cluster, NULL, 16);
 
-	if (!b->source || from_backup_cluster_id(b, id >> 32) == id)
+	return !b->source || from_backup_cluster_id(b, id >> 32) == id;
+}
+
+/*
+ * The latest state and a relative time move on between two runs. An unfinished command therefore
+ * returns to the instant that it first chose. One that has finished must not pass that state off
+ * as the latest.
+ */
+static int return_to_instant(const struct ctl_call *call, struct from_backup *b,
+			     const struct fleet_host *host)
+{
+	const char *purpose = ask_text(host->facts, "purpose", "");
+	const json_t *context = context_of_cluster(ask_text(host->facts, "cluster", ""));
+	const struct backup_request *request = backup_argument_request();
+	bool has_moved = request->until_ms == BACKUP_LATEST || backup_argument_is_relative(call);
+	uint64_t until_ms;
+
+	if (!has_moved || backup_argument_fetched()->time_ms == 0 ||
+	    json_object_get(context, "direct") || !string_starts_with(purpose, PURPOSE) ||
+	    !backup_moment_parse(purpose + strlen(PURPOSE), request->now_ms, &until_ms))
 		return CTL_EXIT_OK;
+	output_note(
+		"warning: the earlier command began to %s, so this one continues with that "
+		"state, although a later one exists",
+		purpose);
+	backup_chain_close(&b->chain);
+	*b = (struct from_backup) { 0 };
+	backup_argument_rewind(until_ms);
+	return from_backup_open(call, b);
+}
+
+int from_backup_check(const struct ctl_call *call, struct from_backup *b,
+		      const struct fleet_host *host)
+{
+	const char *cluster = ask_text(host->facts, "cluster", "");
+	int rc = is_planned_for(b, cluster) ? CTL_EXIT_OK : return_to_instant(call, b, host);
+
+	if (rc || is_planned_for(b, cluster))
+		return rc;
 	return output_fail(
 		CTL_EXIT_CONFLICT, "CAIRN-0945",
 		"specify the file or --until with which the cluster was begun, or use "
@@ -296,8 +345,9 @@ static int send_backup(struct from_backup *b, const struct fleet_host *host)
 		    (const char *[]) { "restore", "-", "--missing", spool, NULL }, argv);
 	signal(SIGPIPE, SIG_IGN);
 	must(pipe2(ends, O_CLOEXEC) == 0);
-	pid_t pid = process_start(argv, (const int[]) { ends[0], STDERR_FILENO, STDERR_FILENO },
-				  (struct process_options) { .death_signal = SIGTERM, .prepare = chosen_export });
+	pid_t pid = process_start(
+		argv, (const int[]) { ends[0], STDERR_FILENO, STDERR_FILENO },
+		(struct process_options) { .death_signal = SIGTERM, .prepare = chosen_export });
 	FILE *out = fdopen(ends[1], "w");
 
 	close(ends[0]);

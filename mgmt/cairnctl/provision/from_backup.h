@@ -37,10 +37,13 @@ int from_backup_put_files(const struct from_backup *b, struct fleet_host *hosts,
 /*
  * The lower half of the new cluster's ID identifies the backup, so that a second run cannot
  * continue with another one. from_backup_check fails unless the cluster was planned for this
- * backup.
+ * backup, or for an earlier instant of it, which it then opens instead. The host knows that instant
+ * from its purpose (step.h), which is NULL for a single file.
  */
 uint64_t from_backup_cluster_id(const struct from_backup *b, uint64_t random);
-int from_backup_check(const struct from_backup *b, const struct fleet_host *host);
+const char *from_backup_purpose(const struct from_backup *b);
+int from_backup_check(const struct ctl_call *call, struct from_backup *b,
+		      const struct fleet_host *host);
 
 /* Waits for the cluster to form, and restores the backup unless the cluster is already open. */
 int from_backup_restore(struct from_backup *b, const struct fleet_host *host, uint64_t wait_ms);

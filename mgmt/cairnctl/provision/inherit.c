@@ -208,3 +208,33 @@ int inherit_settings(const struct fleet_host *model, const struct fleet_host *ho
 	json_object_update(settings, (json_t *)overrides);
 	return rc;
 }
+
+/* The cluster itself distributes the TLS files, and the other commands choose these per node. */
+static bool is_copied(const struct fleet_host *host, const char *name)
+{
+	return !is_omitted(host, name) && !is_tuning(name) &&
+	       !string_starts_with(name, "redis.tls_") && strcmp(name, "net.device") != 0 &&
+	       strcmp(name, "net.address") != 0 && strcmp(name, "cluster.keys") != 0 &&
+	       !(host->witness &&
+		 (strcmp(name, "storage.wal_bytes") == 0 || strcmp(name, "cpu.workers") == 0));
+}
+
+json_t *inherit_changes(const struct fleet_host *model, const json_t *current,
+			const struct fleet_host *host, const json_t *overrides)
+{
+	json_t *changes = pool_keep(json_object());
+	char name[64];
+
+	for (uint32_t i = 0; current && i < config_key_count(); i++) {
+		const char *text = plan_text(current, config_key_name(i, name), NULL);
+
+		if (!is_copied(host, name) || json_object_get(overrides, name) ||
+		    strcmp(ask_text(current, name, ""), ask_text(model->settings, name, "")) == 0)
+			continue;
+		if (!text)
+			json_object_set_new(changes, name, json_null());
+		else if (!inherit_names_machine(name) || (text = translate(model, host, text)))
+			json_object_set_new(changes, name, json_string(text));
+	}
+	return changes;
+}

@@ -14,6 +14,13 @@
 int inherit_settings(const struct fleet_host *model, const struct fleet_host *host,
 		     const json_t *overrides, json_t *files, json_t **ret_settings);
 
+/*
+ * Returns the settings that the host needs because those of the model have become `current`. A
+ * value is a string as for `config set`, or null for the default.
+ */
+json_t *inherit_changes(const struct fleet_host *model, const json_t *current,
+			const struct fleet_host *host, const json_t *overrides);
+
 /* Returns true for a setting that contains an address or name of its machine. */
 bool inherit_names_machine(const char *name);
 

@@ -7,6 +7,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "mgmt/cairnctl/provision/admit.h"
 #include "mgmt/cairnctl/provision/plan.h"
 #include "mgmt/cairnctl/provision/step.h"
 #include "mgmt/cli/ask.h"
@@ -141,18 +142,6 @@ static uint16_t vlan_of(const struct ctl_call *call, const json_t *existing)
 	return (uint16_t)plan_parsed(settings)->net_vlan;
 }
 
-/* An appliance with several NICs removes its addresses from the node's interface. */
-static int check_login(const struct fleet_host *host, const char *device)
-{
-	if (!device || !json_is_false(json_object_get(host->facts, "shares_nics")) ||
-	    strcmp(strchrnul(device, ':'),
-		   pool_text(":%s", ask_text(host->facts, "interface", "?"))) != 0)
-		return CTL_EXIT_OK;
-	return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0923", "choose another NIC, or udp:",
-			   "%s would take the management interface of %s; nothing was changed",
-			   device, fleet_name(host));
-}
-
 /* Afterwards each host's response lists its ports with their devices and what they saw. */
 static int probe(struct fleet_host *hosts, size_t count, const char *device, json_t *targets,
 		 size_t expected)
@@ -162,7 +151,7 @@ static int probe(struct fleet_host *hosts, size_t count, const char *device, jso
 	int rc;
 
 	for (i = 0; i < count; i++)
-		if (check_login(&hosts[i], device))
+		if (admit_device(&hosts[i], device))
 			return CTL_EXIT_CONFLICT;
 	output_note("probing the data network, for up to a minute");
 	for (struct fleet_host *h = hosts; h < hosts + count; h++) {
@@ -482,22 +471,6 @@ static int offer_sharing(const struct fleet_host *host)
 		"%s has no spare NIC; nothing was changed", fleet_name(host));
 }
 
-/* Before release 0.6.0, which added the fact "shares_nics", af_xdp: took all of a NIC's frames. */
-static bool may_cut_off(const struct fleet_host *host, const char *device)
-{
-	const json_t *port;
-	size_t i;
-
-	if (strncmp(device, "af_xdp:", 7) != 0 || json_object_get(host->facts, "shares_nics"))
-		return false;
-	json_array_foreach(json_object_get(host->facts, "ports"), i, port)
-	{
-		if (strcmp(ask_text(port, "interface", ""), device + 7) == 0)
-			return false;
-	}
-	return true;
-}
-
 /* Returns whether the one port that the last probe examined has a link. */
 static bool has_link(const struct fleet_host *host)
 {
@@ -522,12 +495,8 @@ int network_choose_moving(struct fleet_host *host, const char *device, const cha
 		return use_udp(host, given ? given : kernel_address(host, old));
 	if (any && !stays && json_array_size(candidates(host, NULL)) == 0 && shared_interface(host))
 		return offer_sharing(host);
-	if (!stays && may_cut_off(host, device))
-		return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0923",
-				   "upgrade the node first, or name a spare NIC",
-				   "%s runs %s, in which %s would cut the host off from that "
-				   "interface; nothing was changed",
-				   fleet_name(host), ask_text(host->facts, "version", "?"), device);
+	if (!stays && !any && admit_device(host, device))
+		return CTL_EXIT_CONFLICT;
 	if (given)
 		host->address =
 			strchr(given, '/') ? given : format(parse(given).ip, old.prefix_bits);

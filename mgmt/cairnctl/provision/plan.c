@@ -191,12 +191,9 @@ void plan_choose_sizes(json_t *settings, const struct fleet_host *hosts, size_t 
 	default_size(settings, "storage.wal_bytes",
 		     max_u64(values * PLAN_LOG_FACTOR / workers / MIB * MIB,
 			     PLAN_LOG_FACTOR * VALUES_MIN));
-	/* Replacing a damaged log or changing the workers needs space for a second set of logs. */
 	if (may_spill) {
-		uint64_t logs = footprint_disk_bytes(parsed(settings));
-
 		set_toml(settings, "storage.spill", "true");
-		if ((footprint_disk_bytes(parsed(settings)) + logs) / 2 > disk)
+		if (footprint_advised_disk_bytes(parsed(settings)) / 2 > disk)
 			json_object_del(settings, "storage.spill");
 	}
 	/* With Raft, a transaction that spans shards needs locks, so spare shards are expensive. */
@@ -274,6 +271,11 @@ static int check_capacity(const struct fleet_host *host, const struct config *c)
 				   " MiB; nothing was changed",
 				   fleet_name(host), free_disk >> 20, c->node_data,
 				   c->storage_spill ? " and spill files" : "", logs >> 20);
+	if (footprint_advised_disk_bytes(c) > free_disk)
+		output_note("warning: %s has %" PRIu64 " MiB free in %s, but needs %" PRIu64
+			    " MiB to replace a damaged log automatically",
+			    fleet_name(host), free_disk >> 20, c->node_data,
+			    footprint_advised_disk_bytes(c) >> 20);
 	return CTL_EXIT_OK;
 }
 
@@ -342,6 +344,8 @@ int plan_configure(struct fleet_host *host, const json_t *shared, const struct f
 	if (text && !json_object_get(own, "cpu.cores"))
 		set_toml(own, "cpu.cores", text);
 	text = render(own);
+	if (host->purpose)
+		text = pool_text(STEP_PURPOSE "%s\n\n%s", host->purpose, text);
 	for (size_t i = 0; i < peer_count; i++)
 		text = pool_text("%s%s", text, peer_block(&peers[i]));
 	if (config_parse_text(text, strlen(text), "node.toml", &c, &p) < 0 ||

@@ -159,7 +159,7 @@ static int show(const struct ctl_call *call, const struct demand *d, const struc
 {
 	struct footprint f = footprint_of(c);
 	uint64_t gateway = config_has_redis(c) ? c->redis_memory_bytes : 0;
-	uint64_t ram = f.total + gateway + d->server_bytes, disk = footprint_disk_bytes(c);
+	uint64_t ram = f.total + gateway + d->server_bytes, disk = footprint_advised_disk_bytes(c);
 	const struct {
 		const char *field, *label;
 		uint64_t bytes;
@@ -171,6 +171,9 @@ static int show(const struct ctl_call *call, const struct demand *d, const struc
 		{ "gateway_bytes", "  Redis connections", gateway },
 		{ "hosted_bytes", "  hosted servers, during snapshots", d->server_bytes },
 		{ "disk_bytes", "Disk", disk },
+		{ "log_bytes", "  logs and spill files", footprint_disk_bytes(c) },
+		{ "spare_log_bytes", "  free, to replace a damaged log",
+		  footprint_spare_disk_bytes(c) },
 	};
 
 	if (call->format == CTL_JSON) {

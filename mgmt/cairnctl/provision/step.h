@@ -31,6 +31,12 @@
 	"cluster and run cairnctl node wipe HOST; without that cluster, stop cairn.service and " \
 	"delete /etc/cairn/* and the data directory"
 
+/*
+ * Starts the first line of a new configuration. The rest of that line is the fact "purpose", from
+ * which a repeated command learns what the first one resolved its arguments to.
+ */
+#define STEP_PURPOSE "# Created by cairnctl to "
+
 struct step_machine {
 	bool appliance;
 	const char *config_path, *staged_path, *keys_path;

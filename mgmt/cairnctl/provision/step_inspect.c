@@ -19,8 +19,8 @@
 #include "mgmt/cairnctl/provision/step.h"
 #include "mgmt/cli/ask.h"
 #include "mgmt/cli/pool.h"
+#include "mgmt/common/host_routes.h"
 #include "mgmt/common/machine.h"
-#include "mgmt/common/service_address.h"
 #include "mgmt/common/streams.h"
 #include "mgmt/common/topology.h"
 #include "mgmt/common/version.h"
@@ -160,6 +160,18 @@ static void add_unmounted(json_t *facts, const char *data)
 		json_object_set_new(facts, "unmounted", json_stringn(path, wanted));
 }
 
+static void add_purpose(json_t *facts, const struct step_machine *m)
+{
+	const char *text = pool_read_file(m->config_path);
+
+	if (!text)
+		text = ask_text(m->staged, "config", "");
+	if (!string_starts_with(text, STEP_PURPOSE))
+		return;
+	text += strlen(STEP_PURPOSE);
+	json_object_set_new(facts, "purpose", json_stringn(text, strcspn(text, "\n")));
+}
+
 static void add_configuration(json_t *facts, const struct step_machine *m)
 {
 	char name[64], value[CONFIG_PATH_BYTES * 2 + 64], ip[16];
@@ -184,6 +196,7 @@ static void add_configuration(json_t *facts, const struct step_machine *m)
 						step_cluster(m), "node", (int)c->node_id, "join",
 						join, "settings", settings, "peers", peers));
 	add_keys(facts, m);
+	add_purpose(facts, m);
 	add_unmounted(facts, c->node_data);
 }
 
@@ -219,7 +232,7 @@ static json_t *kernel_addresses(json_t *facts, const char *preferred)
 			continue;
 		memcpy(&in, a->ifa_addr, sizeof(in));
 		if (!config_ip_is_host(ntohl(in.sin_addr.s_addr)) ||
-		    strcmp(a->ifa_name, SERVICE_ADDRESS_LABEL) == 0)
+		    host_routes_is_service(ntohl(in.sin_addr.s_addr)))
 			continue;
 		config_ip_text(ntohl(in.sin_addr.s_addr), text);
 		if (strcmp(text, preferred) == 0 || json_array_size(addresses) == 0)

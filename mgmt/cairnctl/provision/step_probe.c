@@ -200,8 +200,10 @@ json_t *step_probe(struct step_machine *m, const json_t *request)
 			link |= has_link(p);
 			send_probes(p, targets);
 			receive(p, ports, count, targets);
-			if (expected > 0 &&
-			    json_object_size(p->heard) + json_object_size(p->answered) >= expected)
+			uint64_t seen = json_object_size(p->heard) + json_object_size(p->answered);
+
+			/* A single host expects no other, and waits only for its link. */
+			if (expected > 0 ? seen >= expected : has_link(p))
 				waiter.end_ms = min_u64(waiter.end_ms, clock_now_ms() + LINGER_MS);
 		}
 		if (!waiter_pause(&waiter))

@@ -13,11 +13,12 @@ void api_addresses_status(const struct api_view *view, json_t *status)
 		const struct address *a = &view->addresses->address[i];
 		int holder = addresses_holder(a, view);
 
-		json_array_append_new(
-			list,
-			json_pack("{s:s, s:s?, s:o?}", "address", config_ip_text(a->setting.ip, ip),
-				  "database", a->setting.database[0] ? a->setting.database : NULL,
-				  "holder", holder >= 0 ? json_integer(holder) : NULL));
+		json_array_append_new(list,
+				      json_pack("{s:s, s:s?, s:o?, s:b}", "address",
+						config_ip_text(a->setting.ip, ip), "database",
+						a->setting.database[0] ? a->setting.database : NULL,
+						"holder", holder >= 0 ? json_integer(holder) : NULL,
+						"missing", addresses_is_missing(a, view)));
 	}
 	api_set(status, "addresses", list);
 }

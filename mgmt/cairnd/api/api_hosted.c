@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "mgmt/cairnd/api/api_hosted.h"
 
+#include <errno.h>
 #include <inttypes.h>
 
 #include "mgmt/cairnd/api/api_priv.h"
@@ -103,6 +104,7 @@ static json_t *database_json(const struct api_view *view, uint32_t index)
 	api_set(o, "reserved_bytes", api_number(d->reserved_bytes));
 	api_set(o, "reserved_keys", api_number(d->reserved_keys));
 	api_set(o, "owner", owner != HOSTED_NO_NODE ? json_integer(owner) : json_null());
+	api_set(o, "serving", json_boolean(hosted_is_served(view, index)));
 	api_set(o, "nodes", replicas_json(view, index));
 	api_set(o, "role",
 		json_string(
@@ -167,6 +169,24 @@ static json_t *capacity_json(const struct api_view *view, uint8_t n)
 	return o;
 }
 
+/* Returns the settings that occupy ports on the hosted databases' address, by port number. */
+static json_t *taken_ports_json(const struct config *c)
+{
+	const uint16_t ports[] = { c->redis_listen.port, c->redis_tls_listen.port,
+				   c->metrics_listen.port };
+	json_t *o = json_object();
+	char number[8];
+
+	for (size_t i = 0; i < ARRAY_LEN(ports); i++) {
+		const char *rival = hosted_port_rival(c, ports[i]);
+
+		snprintf(number, sizeof(number), "%u", ports[i]);
+		if (rival)
+			api_set(o, number, json_string(rival));
+	}
+	return o;
+}
+
 json_t *api_hosted(const struct api_view *view)
 {
 	json_t *o = api_answer(CTL_SCHEMA_HOSTED), *nodes = json_array();
@@ -188,6 +208,7 @@ json_t *api_hosted(const struct api_view *view)
 	api_set(o, "server_program",
 		view->hosted && view->hosted->program[0] ? api_text(view->hosted->program)
 							 : json_null());
+	api_set(o, "taken_ports", taken_ports_json(view->config));
 	api_set(o, "databases", databases_json(view));
 	api_set(o, "nodes", nodes);
 	return o;
@@ -222,6 +243,22 @@ static uint32_t data_nodes(const struct api_view *view)
 	return count;
 }
 
+/* A standby does not listen, so it would otherwise notice the conflict only in a takeover. */
+static void warn_port(const struct api_view *view, const struct hosted_definition *d, uint16_t port,
+		      json_t *list)
+{
+	const char *rival = d->phase == HOSTED_READY ? hosted_port_rival(view->config, port) : NULL;
+	struct problem p;
+
+	if (!rival)
+		return;
+	problem_set(&p, PROBLEM_REDIS_LISTEN,
+		    "this node cannot serve the hosted database %s, because %s has its port %u",
+		    d->name, rival, port);
+	problem_cure(&p, "change that setting, or give the database another port with hosted set");
+	json_array_append_new(list, api_problem(&p));
+}
+
 static void warn_database(const struct api_view *view, uint32_t index, json_t *list)
 {
 	const struct hosted_definition *d = &view->hosted->catalog.database[index];
@@ -230,6 +267,8 @@ static void warn_database(const struct api_view *view, uint32_t index, json_t *l
 
 	if (host && host->trouble.id != PROBLEM_NONE)
 		json_array_append_new(list, api_problem(&host->trouble));
+	warn_port(view, d, d->port, list);
+	warn_port(view, d, d->tls_port, list);
 	if (d->phase != HOSTED_READY && view->unix_s > d->created_s + INCOMPLETE_S)
 		problem_set(&p, PROBLEM_HOSTED_INCOMPLETE,
 			    "the %s of the hosted database %s has not finished",
@@ -311,25 +350,29 @@ static void warn_space(const struct api_view *view, json_t *list)
 }
 
 /* The quota assumes that all nodes spill alike. A node that is too small may have no catalog. */
+/* Every node reports this, because a command may not know the host of a node that has just joined.
+ */
 static void warn_not_spilling(const struct api_view *view, json_t *list)
 {
 	const struct config *c = view->config;
-	bool differs = false;
+	uint32_t spilling = 0, others = 0;
 	struct problem p;
 
 	for (uint8_t n = 0; view->monitor && n < NODES_MAX; n++) {
 		const struct summary_hosted *s = &view->monitor->latest[n].last.hosted;
 
-		differs |= n != c->node_id && is_data_node(view, n) && s->spill_mib != 0 &&
-			   s->state[0] != 0;
+		if (n != c->node_id && is_data_node(view, n) && s->state[0] != 0)
+			*(s->spill_mib != 0 ? &spilling : &others) |= 1u << n;
 	}
-	if (!differs || c->storage_spill || c->node_witness)
+	if (c->node_witness || (c->storage_spill ? others : spilling) == 0)
 		return;
+	unsigned node = c->storage_spill ? (unsigned)__builtin_ctz(others) : (unsigned)c->node_id;
+
 	problem_set(&p, PROBLEM_HOSTED_NO_SPACE,
-		    "other nodes keep hosted snapshots in spill files, but this node does not, so "
-		    "its memory may run out first");
-	problem_cure(&p, "run: cairnctl config set storage.spill=true --node %u",
-		     (unsigned)c->node_id);
+		    "other nodes keep hosted snapshots in spill files, but node %u does not, so "
+		    "its memory may run out first",
+		    node);
+	problem_cure(&p, "run: cairnctl config set storage.spill=true --node %u", node);
 	json_array_append_new(list, api_problem(&p));
 }
 
@@ -397,6 +440,31 @@ static int check_spill(const struct api_view *view, const struct config *next, s
 		    " unless every data node spills",
 		    to, from + missing / 9 * 10);
 	return problem_cure(p, "first give all nodes that value_bytes, or [storage] spill = true");
+}
+
+static int check_port(const struct config *now, const struct config *next, const char *database,
+		      uint16_t port, struct problem *p)
+{
+	const char *rival = hosted_port_rival(next, port);
+
+	if (!rival || hosted_port_rival(now, port))
+		return 0;
+	problem_set(p, PROBLEM_CONFIG_CONFLICT, "%s would take port %u of the hosted database %s",
+		    rival, port, database);
+	return problem_cure(p, "choose a free port");
+}
+
+int api_hosted_check_ports(const struct api_view *view, const struct config *next,
+			   struct problem *p)
+{
+	const struct hosted_catalog *catalog = catalog_of(view);
+
+	for (const struct hosted_definition *d = catalog->database;
+	     d < catalog->database + catalog->count; d++)
+		if (check_port(view->config, next, d->name, d->port, p) < 0 ||
+		    check_port(view->config, next, d->name, d->tls_port, p) < 0)
+			return -EINVAL;
+	return 0;
 }
 
 int api_hosted_check_config(const struct api_view *view, const struct config *next,

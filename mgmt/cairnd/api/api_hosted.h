@@ -22,4 +22,8 @@ void api_hosted_metrics(const struct api_view *view, struct exposition *e);
 int api_hosted_check_config(const struct api_view *view, const struct config *next,
 			    struct problem *p);
 
+/* Returns 0, or -EINVAL and *p if `next` gives another listener the port of a database. */
+int api_hosted_check_ports(const struct api_view *view, const struct config *next,
+			   struct problem *p);
+
 #endif

@@ -97,6 +97,21 @@ void api_ports_warn(const struct api_view *view, json_t *list)
 	}
 }
 
+void api_ports_notices(const struct api_view *view, json_t *list)
+{
+	struct port_stats s;
+	struct problem p;
+
+	for (uint32_t i = 0; port_at(view, i, &s); i++) {
+		if (s.xdp != PORT_XDP_GENERIC)
+			continue;
+		problem_set(&p, PROBLEM_XDP_GENERIC,
+			    "%s does not bypass the kernel, because its driver refuses XDP: %s",
+			    s.device, s.fallback[0] ? s.fallback : "no reason given");
+		must(json_array_append_new(list, api_problem(&p)) == 0);
+	}
+}
+
 void api_ports_metrics(const struct api_view *view, struct exposition *e)
 {
 	struct port_stats s;

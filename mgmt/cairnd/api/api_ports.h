@@ -11,6 +11,7 @@ json_t *api_ports(const struct api_view *view);
 
 /* Appends a warning for each failed port. */
 void api_ports_warn(const struct api_view *view, json_t *list);
+void api_ports_notices(const struct api_view *view, json_t *list);
 
 void api_ports_metrics(const struct api_view *view, struct exposition *e);
 

@@ -11,6 +11,8 @@
 #include "mgmt/cairnd/node/config_machine.h"
 #include "mgmt/cairnd/node/driver_args.h"
 #include "mgmt/cairnd/node/followed.h"
+#include "mgmt/cairnd/node/hosted.h"
+#include "mgmt/cairnd/node/resources.h"
 #include "mgmt/cairnd/node/verification.h"
 #include "mgmt/cairnd/supervision/backups.h"
 
@@ -145,12 +147,20 @@ static void warn_watches(const struct api_view *view, const struct totals *t, js
 		     "other nodes, or receive no events until there is space");
 }
 
-static void too_small(const struct totals *t, struct problem *p)
+static void too_small(const struct api_view *view, const struct totals *t, struct problem *p)
 {
+	bool has_hosted = view->hosted && view->hosted->catalog.count != 0;
+
 	problem_set(p, PROBLEM_STORE_TOO_SMALL,
-		    "the cluster's data does not fit in %llu keys and %llu bytes, so this node "
+		    "the cluster's data%s does not fit in %llu keys and %llu bytes, so this node "
 		    "abandoned catch-up and is excluded",
+		    has_hosted ? ", with the space that hosted databases reserve," : "",
 		    (unsigned long long)t->keys_max, (unsigned long long)t->blob_bytes);
+	if (has_hosted && !view->config->storage_spill)
+		problem_cure(p,
+			     "give this node the [memory] sizes and the [storage] spill setting of "
+			     "the others, with cairnctl config set --node %u",
+			     (unsigned)view->config->node_id);
 }
 
 /* Call for a failure without a disk error. One large value may not fit a store that is not low. */
@@ -173,13 +183,14 @@ bool api_too_small(const struct api_view *view, struct problem *p)
 		return false;
 	totals_sum(r, &totals);
 	if (blames_store(&totals))
-		too_small(&totals, p);
+		too_small(view, &totals, p);
 	return blames_store(&totals);
 }
 
 /* A worker fails without an error of its disk when what it must hold does not fit. */
-static void warn_failed(const struct stats_region *r, const struct totals *t, json_t *list)
+static void warn_failed(const struct api_view *view, const struct totals *t, json_t *list)
 {
+	const struct stats_region *r = view->region;
 	bool disk = false;
 	struct problem p;
 
@@ -191,7 +202,7 @@ static void warn_failed(const struct stats_region *r, const struct totals *t, js
 		     strerror(-r->worker[i].disk_error));
 	}
 	if (!disk && blames_store(t)) {
-		too_small(t, &p);
+		too_small(view, t, &p);
 		must(json_array_append_new(list, api_problem(&p)) == 0);
 	}
 }
@@ -358,7 +369,7 @@ static void warn_node(const struct api_view *view, const struct totals *t, json_
 	struct cluster_look look = api_look(view);
 
 	if (r->state == DATAPLANE_DISK_FAILED)
-		warn_failed(r, t, list);
+		warn_failed(view, t, list);
 	if (api_stalled(view, t))
 		warn(list, PROBLEM_DATAPLANE_STALLED, "a worker has been stalled for %llu ms",
 		     (unsigned long long)((view->now_ns - t->updated_ns) / 1000000u));
@@ -426,6 +437,11 @@ json_t *api_notices(const struct api_view *view)
 	if (!view->region || view->foreign)
 		return list;
 	api_capacity_notices(view, list);
+	api_ports_notices(view, list);
+	if (view->resources && view->resources->disk.id != PROBLEM_NONE)
+		add_problem(list, &view->resources->disk);
+	if (view->resources && view->resources->pages.id != PROBLEM_NONE)
+		add_problem(list, &view->resources->pages);
 	if (totals_polling(view->region)) {
 		say_copies(view, list);
 		if (cluster_is_down_to_one(&look))
@@ -468,6 +484,8 @@ json_t *api_warnings(const struct api_view *view)
 		add_problem(list, &view->backups->problem);
 	if (view->backups && view->backups->behind.id != PROBLEM_NONE)
 		add_problem(list, &view->backups->behind);
+	if (view->resources && view->resources->memory.id != PROBLEM_NONE)
+		add_problem(list, &view->resources->memory);
 	api_redis_warnings(view, list);
 	api_hosted_warnings(view, list);
 	api_addresses_warnings(view, list);

@@ -8,6 +8,7 @@
 #include "mgmt/cairnd/api/api_priv.h"
 #include "mgmt/cairnd/config/config_capacity.h"
 #include "mgmt/cairnd/node/config_machine.h"
+#include "mgmt/cairnd/node/resources.h"
 
 int restart_guard_check_lock(const struct restart_guard *g, uint64_t owner, uint64_t now_ns,
 			     struct problem *p)
@@ -50,6 +51,8 @@ int restart_guard_check_config(const struct api_view *view, const struct config 
 	if (config_machine_cuts_off_host(next, c->file, p) &&
 	    !config_machine_cuts_off_host(c, c->file, &tolerated))
 		return -EINVAL;
+	if (api_hosted_check_ports(view, next, p) < 0)
+		return -EINVAL;
 	/* An unhealthy node's disk may hang, and reading from it would block cairnd. */
 	if (!api_healthy(view) && strcmp(api_state(view), CTL_NODE_LEARNER) != 0)
 		return 0;
@@ -65,13 +68,21 @@ int restart_guard_check_config(const struct api_view *view, const struct config 
 	return view->region ? check_capacity(view, next, p) : 0;
 }
 
+int restart_guard_check_memory(const struct api_view *view, const struct config *next,
+			       struct problem *p)
+{
+	return api_healthy(view) ? resources_check_restart(view, next, p) : 0;
+}
+
 int restart_guard_check_file(const struct api_view *view, struct problem *p)
 {
 	struct config next;
 
 	if (config_load(view->config->file, &next, p) < 0)
 		return -EINVAL;
-	return restart_guard_check_config(view, &next, p);
+	if (restart_guard_check_config(view, &next, p) < 0)
+		return -EINVAL;
+	return restart_guard_check_memory(view, &next, p);
 }
 
 int restart_guard_check(const struct restart_guard *g, uint64_t owner, const struct api_view *view,

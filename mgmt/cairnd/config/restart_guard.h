@@ -32,7 +32,12 @@ void restart_guard_unlock(struct restart_guard *g, uint64_t owner);
  */
 int restart_guard_check_file(const struct api_view *view, struct problem *p);
 
-/* The same check for a valid configuration that is not in the file yet. */
+/*
+ * The parts of that check, for a valid configuration that is not in the file yet. The memory
+ * matters only if the dataplane restarts.
+ */
+int restart_guard_check_memory(const struct api_view *view, const struct config *next,
+			       struct problem *p);
 int restart_guard_check_config(const struct api_view *view, const struct config *next,
 			       struct problem *p);
 

@@ -147,6 +147,7 @@ int config_trial_begin(struct daemon *d, const struct config_file *f, const char
 	bool on_trial = json_object_size(changes) > 0 &&
 			!(config_change_needs_restart(changes) && config_trial_is_down(d));
 	char line[EVENTS_TEXT_BYTES];
+	struct api_view view;
 	const char *name;
 	json_t *change;
 
@@ -159,7 +160,8 @@ int config_trial_begin(struct daemon *d, const struct config_file *f, const char
 			 json_string_value(json_object_get(change, "from")));
 		report(d, "config_changed", line);
 	}
-	*t = (struct config_trial) { .wait_ns = wait_ns };
+	daemon_look(d, &view);
+	*t = (struct config_trial) { .wait_ns = wait_ns, .before = trial_services_record(&view) };
 	t->phase = on_trial ? CONFIG_TRIAL_TRYING : CONFIG_TRIAL_IDLE;
 	note_changes(t, changes);
 	activate(d);
@@ -242,13 +244,26 @@ static bool hosts_work(const struct daemon *d)
 	return true;
 }
 
+/* Returns what does not work with the current settings yet, or NULL. */
+static const char *find_missing(const struct daemon *d, const struct api_view *view)
+{
+	const struct config_trial *t = &d->trial;
+
+	if (t->dataplane && !dataplane_works(d, view))
+		return "the node";
+	if (!hosts_work(d))
+		return "a hosted database";
+	if (t->gateway && !gateway_works(d))
+		return "the Redis gateway";
+	return trial_services_missing(&t->before, view);
+}
+
 static bool has_settled(struct daemon *d, const struct api_view *view)
 {
 	struct config_trial *t = &d->trial;
 	bool restarted = t->dataplane || t->phase == CONFIG_TRIAL_REVERTING;
 
-	if ((t->dataplane && !dataplane_works(d, view)) || (t->gateway && !gateway_works(d)) ||
-	    !hosts_work(d))
+	if (find_missing(d, view))
 		t->working_since_ns = 0;
 	else if (t->working_since_ns == 0)
 		t->working_since_ns = view->now_ns;
@@ -266,6 +281,7 @@ static bool has_failed(struct daemon *d, const struct api_view *view)
 {
 	struct config_trial *t = &d->trial;
 	const struct problem *failure = find_failure(d);
+	const char *missing = find_missing(d, view);
 
 	if (failure)
 		problem_set(&t->failure, PROBLEM_CONFIG_ROLLED_BACK, "%s", failure->text);
@@ -277,12 +293,9 @@ static bool has_failed(struct daemon *d, const struct api_view *view)
 		problem_set(&t->failure, PROBLEM_CONFIG_ROLLED_BACK,
 			    "the command did not reach the machine over a new connection after "
 			    "the network change");
-	else if (view->now_ns >= t->deadline_ns && t->working_since_ns == 0)
+	else if (view->now_ns >= t->deadline_ns && missing)
 		problem_set(&t->failure, PROBLEM_CONFIG_ROLLED_BACK,
-			    "%s did not return to service within %.0f s (node state %s)",
-			    t->dataplane && !dataplane_works(d, view) ? "the node"
-			    : !hosts_work(d)			      ? "a hosted database"
-								      : "the Redis gateway",
+			    "%s did not return to service within %.0f s (node state %s)", missing,
 			    (double)t->wait_ns / 1e9, api_state(view));
 	return t->failure.id != PROBLEM_NONE;
 }

@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Puts a new configuration into effect, and rolls it back if the node does not return to service.
- * cairnd does this alone, so a rollback does not depend on the client that asked for the change.
- * A network change may also need that client's confirmation that it still reaches the machine.
+ * Puts a new configuration into effect, and rolls it back unless the node and every service that
+ * worked before answer again. cairnd does this alone, so a rollback does not depend on the client
+ * that asked for the change. A network change may also need that client's confirmation that it
+ * still reaches the machine.
  *
  *            begin           failure or timeout             in service, or timeout
  *     IDLE ---------> TRYING ------------------> REVERTING ------------------------> IDLE
@@ -14,6 +15,7 @@
 
 #include "mgmt/cairnd/api/api.h"
 #include "mgmt/cairnd/config/config_file.h"
+#include "mgmt/cairnd/daemon/trial_services.h"
 
 enum config_trial_phase { CONFIG_TRIAL_IDLE, CONFIG_TRIAL_TRYING, CONFIG_TRIAL_REVERTING };
 
@@ -23,6 +25,7 @@ struct config_trial {
 	bool hosted;				   /* [hosted] changes */
 	bool needs_confirmation;	/* the caller sets this after config_trial_begin */
 	int old_dataplane, old_gateway; /* the processes that must be replaced */
+	struct trial_services before;
 	uint64_t wait_ns, deadline_ns;
 	uint64_t working_since_ns; /* 0 unless the node works with the current settings */
 	struct problem failure;	   /* why the last change was rolled back, or PROBLEM_NONE */

@@ -27,7 +27,7 @@
 #include "mgmt/os/process.h"
 
 #define BACKUP_RECORD_S 60u /* between writes of the last backup's time */
-#define DAEMON_LOCK "cairnd.lock"
+#define DAEMON_LOCK	"cairnd.lock"
 
 uint64_t daemon_now_ns(void)
 {
@@ -76,6 +76,7 @@ void daemon_look(struct daemon *d, struct api_view *ret_view)
 		.unix_s = daemon_unix_ns() / 1000000000u,
 		.follow = &d->follow,
 		.backups = &d->backups,
+		.resources = &d->resources,
 		.restorable_s = backups_restorable_s(&d->backups),
 		.backup_s = d->backups.schedule ? backups_newest_s(&d->backups) : d->backup_s,
 		.known_backup_s = d->backup_s,
@@ -278,6 +279,7 @@ static void watch(struct daemon *d)
 			       strcmp(api_state(&view), CTL_NODE_VOTING) == 0;
 	d->redis.node_starts = view.region && view.region->state == DATAPLANE_STARTING;
 	hosted_poll(&d->hosted, &view, &d->service.events);
+	resources_poll(&d->resources, &view);
 	config_follow_poll(d, view.now_ns);
 	backups_poll(&d->backups, &d->config, d->redis.node_serves, d->supervisor.pid,
 		     view.region ? view.region->extra[0].stats.clock_correction_ms : 0,

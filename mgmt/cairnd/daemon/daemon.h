@@ -18,6 +18,7 @@
 #include "mgmt/cairnd/node/addresses.h"
 #include "mgmt/cairnd/node/hosted.h"
 #include "mgmt/cairnd/node/monitor.h"
+#include "mgmt/cairnd/node/resources.h"
 #include "mgmt/cairnd/node/verification.h"
 #include "mgmt/cairnd/supervision/backups.h"
 #include "mgmt/cairnd/supervision/notify.h"
@@ -33,6 +34,7 @@ struct daemon {
 	struct hosted hosted;
 	struct addresses addresses;
 	struct backups backups;
+	struct resources resources;
 	enum daemon_command deferred; /* waits until the hosted databases are handed over */
 	struct stats_region region;
 	struct local_region local;

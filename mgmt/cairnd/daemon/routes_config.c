@@ -54,6 +54,7 @@ unsigned routes_config_get(struct daemon *d, const struct http_request *request,
 			? config_change_list(&d->config, &d->fresh)
 			: json_null());
 	api_set(body->json, "trial", describe_trial(&d->trial));
+	api_set(body->json, "locked", json_boolean(view.now_ns < d->guard.expires_ns));
 	return 200;
 }
 
@@ -129,6 +130,9 @@ static int validate(struct daemon *d, struct change *c, struct problem *p)
 	    service_link_check(&d->config, &d->fresh, p) < 0)
 		return -EINVAL;
 	daemon_look(d, &view);
+	if (config_change_needs_restart(c->changes) &&
+	    restart_guard_check_memory(&view, &d->fresh, p) < 0)
+		return -EINVAL;
 	return restart_guard_check_config(&view, &d->fresh, p);
 }
 

@@ -11,8 +11,16 @@
 
 #define POLL_NS	    40000000ull
 #define INTERVAL_NS (SERVICE_LINK_INTERVAL_MS * 1000000ull)
-#define RECENT_NS   (5 * INTERVAL_NS / 2) /* allows for one lost announcement or probe */
-#define MOVE_NS	    5000000000ull	  /* longer than a move, and than an address's lifetime */
+#define SPACING_NS  (SERVICE_LINK_SPACING_MS * 1000000ull)
+#define MOVE_NS	    5000000000ull /* longer than a move, and than an address's lifetime */
+#define OUTVOTED_NS 2500000000ull /* outlasts the complaints about the previous holder */
+#define PROBES_MIN  2u		  /* unanswered, before a node takes an address */
+
+/* Allows for one lost announcement or probe. */
+static uint64_t recent_ns(const struct api_view *view)
+{
+	return 5 * max_u64(INTERVAL_NS, (uint64_t)view->addresses->count * SPACING_NS) / 2;
+}
 
 static bool is_within(uint64_t at_ns, uint64_t limit_ns, uint64_t now_ns)
 {
@@ -38,7 +46,9 @@ void addresses_close(struct addresses *all)
 static struct address take_or_create(struct addresses *all, const struct service_address *setting,
 				     uint64_t now_ns)
 {
-	struct address a = { .setting = *setting, .fd = -1, .expected_ns = now_ns };
+	struct address a = {
+		.setting = *setting, .fd = -1, .expected_ns = now_ns, .heard_ns = now_ns
+	};
 
 	for (int i = 0; i < all->count; i++) {
 		if (memcmp(&all->address[i].setting, setting, sizeof(*setting)) != 0)
@@ -85,17 +95,44 @@ static void refresh_link(struct address *a, uint64_t now_ns)
 		a->obstacle = "cairnd cannot open a packet socket";
 	else if (is_within(a->failed_ns, MOVE_NS, now_ns))
 		a->obstacle = "the kernel refuses to assign it";
+	else if (a->yielded_ns != 0)
+		a->obstacle = "the other nodes cannot reach it on that network";
+}
+
+/*
+ * A link can fail without losing its carrier, and only the other nodes notice that. The holder then
+ * yields, and stays out until another node has had time to take over and its own link works again.
+ */
+static void follow_complaints(struct address *a, const struct api_view *view, bool has_received)
+{
+	uint64_t now_ns = view->now_ns;
+
+	if (has_received && now_ns - a->yielded_ns >= MOVE_NS)
+		a->yielded_ns = 0;
+	if (!a->is_held || !a->peers.is_outvoted)
+		a->outvoted_ns = 0;
+	else if (a->outvoted_ns == 0)
+		a->outvoted_ns = now_ns;
+	else if (now_ns - a->outvoted_ns >= OUTVOTED_NS)
+		a->yielded_ns = now_ns;
 }
 
 static void observe(struct address *a, const struct api_view *view, uint8_t live)
 {
-	struct service_link_news news = service_link_receive(a->fd, view->config);
+	struct service_link_news news = service_link_receive(&a->link, a->fd, view->config);
 	uint64_t now_ns = view->now_ns;
+	bool is_heard = news.announcer >= 0 || news.claimant[0];
 
+	a->peers = address_peers_poll(view, &a->setting);
+	follow_complaints(a, view, is_heard || news.is_requested);
 	if (now_ns - a->refreshed_ns >= INTERVAL_NS)
 		refresh_link(a, now_ns);
-	if (a->obstacle || !view->redis->node_serves)
+	if ((a->obstacle && a->peers.has_holder) || !view->redis->node_serves)
 		a->expected_ns = now_ns;
+	if (is_heard || a->is_held || !a->peers.has_holder)
+		a->heard_ns = now_ns;
+	if (news.is_requested)
+		a->requested_ns = now_ns;
 	if (news.announcer >= 0) {
 		a->announcer = (uint8_t)news.announcer;
 		a->is_hidden = !(live >> a->announcer & 1);
@@ -105,8 +142,9 @@ static void observe(struct address *a, const struct api_view *view, uint8_t live
 	 */
 	if (!news.claimant[0] || a->wanted_ns == 0)
 		return;
-	if (!is_within(a->last_claim_ns, RECENT_NS, now_ns))
+	if (!is_within(a->last_claim_ns, recent_ns(view), now_ns))
 		a->first_claim_ns = now_ns;
+	a->probes = 0;
 	a->last_claim_ns = now_ns;
 	a->claim = news;
 }
@@ -123,16 +161,36 @@ static bool owns_database(const struct address *a, const struct api_view *view)
 }
 
 /* An address that the cluster has not held recently may be another machine's by now. */
-static bool is_free(const struct address *a, uint64_t now_ns)
+static bool is_free(const struct address *a, const struct api_view *view)
 {
-	return is_within(a->held_ns, MOVE_NS, now_ns) ||
-	       now_ns - max_u64(a->wanted_ns, a->last_claim_ns) >= RECENT_NS;
+	uint64_t quiet_ns = view->now_ns - max_u64(a->wanted_ns, a->last_claim_ns);
+
+	return is_within(a->held_ns, MOVE_NS, view->now_ns) ||
+	       (a->probes >= PROBES_MIN && quiet_ns >= recent_ns(view));
 }
 
-static void enforce(struct address *a, const struct api_view *view, bool is_wanted)
+static bool is_holder_silent(const struct address *a, const struct api_view *view)
+{
+	return !a->obstacle && view->now_ns - a->heard_ns >= recent_ns(view);
+}
+
+/* The request, from a client or a third node, proves that this node's own link is not at fault. */
+static bool complains(const struct address *a, const struct api_view *view)
+{
+	return is_holder_silent(a, view) && is_within(a->requested_ns, MOVE_NS, view->now_ns);
+}
+
+static void note_sent(struct addresses *all, struct address *a, uint64_t now_ns)
+{
+	a->sent_ns = now_ns;
+	all->send_ns = max_u64(all->send_ns, now_ns - POLL_NS / 2) + SPACING_NS;
+}
+
+static void enforce(struct addresses *all, struct address *a, const struct api_view *view,
+		    bool is_wanted)
 {
 	uint64_t now_ns = view->now_ns;
-	bool is_due = a->refreshed_ns == now_ns || a->wanted_ns == 0;
+	bool was_held = a->is_held;
 
 	if (!is_wanted) {
 		if (a->is_held)
@@ -141,11 +199,11 @@ static void enforce(struct address *a, const struct api_view *view, bool is_want
 		a->wanted_ns = 0;
 		return;
 	}
-	if (a->wanted_ns == 0)
+	if (a->wanted_ns == 0) {
 		a->wanted_ns = now_ns;
-	if (is_due)
-		service_link_probe(&a->link, a->fd);
-	if (a->is_held ? !is_due : !is_free(a, now_ns))
+		a->probes = 0;
+	}
+	if (a->is_held ? a->refreshed_ns != now_ns : !is_free(a, view))
 		return;
 	a->is_held = address_kernel_renew(&a->link) == 0;
 	if (!a->is_held) {
@@ -153,7 +211,47 @@ static void enforce(struct address *a, const struct api_view *view, bool is_want
 		return;
 	}
 	a->held_ns = now_ns;
+	if (was_held)
+		return;
 	service_link_announce(&a->link, a->fd, view->config);
+	note_sent(all, a, now_ns);
+}
+
+/*
+ * RFC 5227 forbids periodic probes. A node probes before it takes an address, while another machine
+ * claims the address, and while it does not hear the holder.
+ */
+static bool needs_probe(const struct address *a, const struct api_view *view)
+{
+	if (a->is_held)
+		return is_within(a->last_claim_ns, recent_ns(view), view->now_ns);
+	return a->wanted_ns != 0 || is_holder_silent(a, view);
+}
+
+/* Serves the address that has waited longest. */
+static void send_next(struct addresses *all, const struct api_view *view)
+{
+	uint64_t now_ns = view->now_ns;
+	struct address *next = NULL;
+
+	for (struct address *a = all->address; a < all->address + all->count; a++) {
+		bool is_due =
+			(a->is_held || needs_probe(a, view)) && now_ns - a->sent_ns >= INTERVAL_NS;
+
+		if (is_due && (!next || a->sent_ns < next->sent_ns))
+			next = a;
+	}
+	if (!next || now_ns < all->send_ns)
+		return;
+	if (needs_probe(next, view)) {
+		service_link_probe(&next->link, next->fd);
+		next->probes++;
+		note_sent(all, next, now_ns);
+	}
+	if (next->is_held) {
+		service_link_announce(&next->link, next->fd, view->config);
+		note_sent(all, next, now_ns);
+	}
 }
 
 static void add_event(const struct address *a, const struct api_view *view, struct events *events)
@@ -171,8 +269,10 @@ static void elect(struct addresses *all, const struct api_view *view, struct mon
 {
 	const struct config *c = view->config;
 	const struct address *a = all->count > 0 && c->redis_address != 0 ? all->address : NULL;
-	bool is_hidden = a && a->is_hidden && is_within(a->announced_ns, RECENT_NS, view->now_ns);
+	bool is_hidden =
+		a && a->is_hidden && is_within(a->announced_ns, recent_ns(view), view->now_ns);
 
+	all->primary.complains = a && complains(a, view);
 	/* After the settings are removed, one more round withdraws this node. */
 	if (a || config_has_redis_cluster(c) || all->primary.own.flags != 0)
 		primary_poll(&all->primary, view, monitor,
@@ -190,13 +290,14 @@ void addresses_poll(struct addresses *all, const struct api_view *view, struct m
 	for (struct address *a = all->address; a < all->address + all->count; a++) {
 		bool was_held = a->is_held;
 
-		enforce(a, view,
+		enforce(all, a, view,
 			a->setting.database[0] ? !a->obstacle && owns_database(a, view)
 					       : all->primary.is_elected);
 		must(!a->is_held || !a->obstacle);
 		if (a->is_held != was_held)
 			add_event(a, view, events);
 	}
+	send_next(all, view);
 	all->due_ns = all->count > 0 || config_has_redis_cluster(view->config)
 			      ? view->now_ns + POLL_NS
 			      : UINT64_MAX;
@@ -206,32 +307,75 @@ int addresses_holder(const struct address *a, const struct api_view *view)
 {
 	if (a->is_held)
 		return (int)view->config->node_id;
-	return is_within(a->announced_ns, RECENT_NS, view->now_ns) ? a->announcer : -1;
+	return is_within(a->announced_ns, recent_ns(view), view->now_ns) ? a->announcer : -1;
+}
+
+static bool is_overdue(const struct address *a, const struct api_view *view)
+{
+	return view->now_ns - max_u64(a->held_ns, a->expected_ns) >= MOVE_NS;
+}
+
+static bool lacks_database(const struct address *a, const struct api_view *view)
+{
+	return a->setting.database[0] &&
+	       !hosted_catalog_find(&view->hosted->catalog, a->setting.database);
+}
+
+bool addresses_is_missing(const struct address *a, const struct api_view *view)
+{
+	return is_overdue(a, view) && !lacks_database(a, view);
+}
+
+bool addresses_complain(const struct api_view *view, const char *database)
+{
+	for (int i = 0; view->addresses && i < view->addresses->count; i++)
+		if (strcmp(view->addresses->address[i].setting.database, database) == 0)
+			return complains(&view->addresses->address[i], view);
+	return false;
+}
+
+/* Writes the value of [hosted] addresses without this database's entry. */
+static const char *list_others(const struct api_view *view, const struct address *omitted,
+			       char *out, size_t bytes)
+{
+	const struct addresses *all = view->addresses;
+	size_t used = 0;
+	char ip[16];
+
+	out[0] = '\0';
+	for (const struct address *a = all->address; a < all->address + all->count; a++)
+		if (a != omitted && a->setting.database[0] && used < bytes)
+			used += (size_t)snprintf(out + used, bytes - used, "%s%s=%s",
+						 used ? "," : "", a->setting.database,
+						 config_ip_text(a->setting.ip, ip));
+	return out;
 }
 
 bool addresses_problem(const struct address *a, const struct api_view *view, struct problem *p)
 {
 	const char *database = a->setting.database;
-	char ip[16];
+	char ip[16], others[sizeof(view->config->hosted_addresses)];
 
 	config_ip_text(a->setting.ip, ip);
 	if (a->obstacle) {
 		problem_set(p, PROBLEM_ADDRESS_UNUSABLE,
 			    "this node cannot hold the service address %s, because %s", ip,
 			    a->obstacle);
-	} else if (is_within(a->last_claim_ns, RECENT_NS, view->now_ns) &&
+	} else if (is_within(a->last_claim_ns, recent_ns(view), view->now_ns) &&
 		   (!a->is_held || a->last_claim_ns - a->first_claim_ns >= MOVE_NS) &&
-		   !is_within(a->announced_ns, RECENT_NS, view->now_ns)) {
+		   !is_within(a->announced_ns, recent_ns(view), view->now_ns)) {
 		problem_set(p, PROBLEM_ADDRESS_FOREIGN,
 			    "the foreign machine %s uses the service address %s", a->claim.claimant,
 			    ip);
-	} else if (view->now_ns - max_u64(a->held_ns, a->expected_ns) < MOVE_NS) {
+	} else if (!is_overdue(a, view)) {
 		return false;
-	} else if (database[0] && !hosted_catalog_find(&view->hosted->catalog, database)) {
+	} else if (lacks_database(a, view)) {
 		problem_set(p, PROBLEM_ADDRESS_UNUSABLE,
 			    "the service address %s belongs to %s, which is not a hosted database",
 			    ip, database);
-		problem_cure(p, "create the database, or remove it from hosted.addresses");
+		problem_cure(p,
+			     "create the database, or run: cairnctl config set hosted.addresses=%s",
+			     list_others(view, a, others, sizeof(others)));
 	} else {
 		problem_set(p, PROBLEM_ADDRESS_UNUSABLE, "no node announces the service address %s",
 			    ip);

@@ -7,6 +7,7 @@
 #ifndef CAIRN_MGMT_CAIRND_NODE_ADDRESSES_H
 #define CAIRN_MGMT_CAIRND_NODE_ADDRESSES_H
 
+#include "mgmt/cairnd/node/address_peers.h"
 #include "mgmt/cairnd/node/primary.h"
 #include "mgmt/common/service_link.h"
 
@@ -23,6 +24,15 @@ struct address {
 	uint64_t wanted_ns;   /* since when this node should hold it, or 0 */
 	uint64_t held_ns;     /* when any node was last known to hold it, or 0 */
 
+	uint64_t sent_ns; /* of this node's last ARP packet */
+	uint32_t probes;  /* sent since the address was wanted or last claimed */
+
+	struct address_peers peers;
+	uint64_t heard_ns; /* of the last packet from the address, or since when one is expected */
+	uint64_t requested_ns; /* of the last packet to the address */
+	uint64_t outvoted_ns;  /* since when the peers complain about this holder, or 0 */
+	uint64_t yielded_ns;   /* when it gave the address up for that reason; 0 after recovery */
+
 	uint8_t announcer; /* the other node that announced it last */
 	bool is_hidden;	   /* the data network did not reach that node then */
 	uint64_t announced_ns;
@@ -35,7 +45,8 @@ struct addresses {
 	struct primary primary;
 	int count;
 	struct address address[SERVICE_ADDRESSES_MAX];
-	uint64_t due_ns; /* of the next poll, or UINT64_MAX */
+	uint64_t send_ns; /* before which this node sends no ARP packet that can wait */
+	uint64_t due_ns;  /* of the next poll, or UINT64_MAX */
 };
 
 /* Call in every event loop iteration, after monitor_poll, and at all->due_ns. */
@@ -47,6 +58,12 @@ void addresses_close(struct addresses *all);
 
 /* Returns the ID of the node that holds the address, or -1 if none is known. */
 int addresses_holder(const struct address *a, const struct api_view *view);
+
+/* Returns whether the address of an existing service has had no known holder for some seconds. */
+bool addresses_is_missing(const struct address *a, const struct api_view *view);
+
+/* Returns whether this node hears no holder of the database's address, although it is requested. */
+bool addresses_complain(const struct api_view *view, const char *database);
 
 /* Returns true and sets *p if the address needs an operator. */
 bool addresses_problem(const struct address *a, const struct api_view *view, struct problem *p);

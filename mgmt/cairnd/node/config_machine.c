@@ -14,6 +14,7 @@
 
 #include "dataplane/port/hugepage.h"
 #include "dataplane/port/netdev_device.h"
+#include "mgmt/cairnd/node/resources.h"
 #include "mgmt/common/config_keys.h"
 #include "mgmt/common/footprint.h"
 #include "mgmt/common/machine.h"
@@ -201,12 +202,20 @@ static uint64_t reserved_pages(void)
 	return strtoull(line, NULL, 10);
 }
 
+static bool has_run(const struct config *c)
+{
+	char path[CONFIG_PATH_BYTES + 32];
+	struct superblock sb;
+
+	config_stream_path(c, 0, path);
+	return streams_superblock(path, &sb) && sb.incarnation != 0;
+}
+
 /* Huge pages do not count towards a control group's limit. */
-static int check_memory_limit(const struct config_check *k)
+static int compare_with_limit(const struct config_check *k, uint64_t wanted)
 {
 	const struct config *c = k->c;
 	uint64_t limit = machine_memory_limit("");
-	uint64_t wanted = footprint_of_local(c).total;
 
 	if (c->memory_hugepages == CONFIG_HUGEPAGES_AUTO)
 		wanted -= min_u64(wanted, reserved_pages() * hugepage_default_bytes(""));
@@ -219,6 +228,22 @@ static int check_memory_limit(const struct config_check *k)
 	return problem_cure(k->p,
 			    "raise the limit of the container or service, or lower [memory] "
 			    "keys_max and value_bytes");
+}
+
+/* As in node_memory_divide, a node that has run needs only its stores and tables to start. */
+static int check_memory_limit(const struct config_check *k)
+{
+	struct footprint f = footprint_of_local(k->c);
+
+	return compare_with_limit(k, has_run(k->c) ? f.stores + f.tables : f.total);
+}
+
+bool config_machine_lacks_memory(const struct config *c, const char *name, struct problem *p)
+{
+	uint64_t total = footprint_of_local(c).total;
+
+	return compare_with_limit(&(struct config_check) { c, name, p }, total) < 0 ||
+	       resources_exceed_limit(c, total, p);
 }
 
 bool config_machine_lacks_cpu(const struct config *c, struct problem *p)
@@ -344,12 +369,18 @@ static int check_keys(const struct config_check *k)
 	return k->c->cluster_keys[0] ? key_file_load(k->c->cluster_keys, &keys, k->p) : 0;
 }
 
+/* Releases before 0.6.0 accepted such a configuration, and the node starts with it. */
+static int check_new_host_addresses(const struct config_check *k)
+{
+	return has_run(k->c) ? 0 : check_host_addresses(k);
+}
+
 int config_machine(const struct config *c, const char *name, struct problem *p)
 {
 	static const config_rule rules[] = {
 		check_keys,   check_data,	  check_owner,	     check_runtime,
 		check_socket, check_port,	  check_extra_ports, check_cores,
-		check_memory, check_memory_limit, check_room,	     check_host_addresses,
+		check_memory, check_memory_limit, check_room,	     check_new_host_addresses,
 	};
 	return config_check_all(&(struct config_check) { c, name, p }, rules, ARRAY_LEN(rules));
 }

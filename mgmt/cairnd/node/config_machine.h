@@ -21,6 +21,9 @@ bool config_machine_cuts_off_host(const struct config *c, const char *name, stru
 /* Returns true and sets *p if a bond member or cable port is missing. This is only a warning. */
 bool config_machine_lacks_port(const struct config *c, const char *name, struct problem *p);
 
+/* Returns true and sets *p if a full node would exceed a limit. This is only a warning. */
+bool config_machine_lacks_memory(const struct config *c, const char *name, struct problem *p);
+
 /* Returns true and sets *p if a CPU quota is too low for the workers. This is only a warning. */
 bool config_machine_lacks_cpu(const struct config *c, struct problem *p);
 

@@ -8,9 +8,10 @@
 
 #include "mgmt/cairnd/cluster/events.h"
 #include "mgmt/cairnd/monitoring/region.h"
+#include "mgmt/cairnd/node/addresses.h"
 #include "mgmt/cairnd/node/monitor.h"
+#include "mgmt/cairnd/node/resources.h"
 #include "mgmt/cairnd/node/view.h"
-#include "mgmt/common/footprint.h"
 #include "mgmt/common/machine.h"
 #include "mgmt/os/clock.h"
 #include "replication/core/crc.h"
@@ -223,6 +224,14 @@ uint8_t hosted_owner_of(const struct api_view *view, uint32_t index)
 	return HOSTED_NO_NODE;
 }
 
+bool hosted_is_served(const struct api_view *view, uint32_t index)
+{
+	uint8_t owner = hosted_owner_of(view, index);
+	const uint8_t *state = owner != HOSTED_NO_NODE ? hosted_state_at(view, owner, index) : NULL;
+
+	return owner != HOSTED_NO_NODE && !(state && (*state & SUMMARY_HOSTED_PORT));
+}
+
 /* ---- the catalog and the space --------------------------------------------------------------- */
 
 struct hosted_spare hosted_reserved(const struct hosted *h)
@@ -286,18 +295,6 @@ static int32_t narrow(int64_t n)
 	return (int32_t)max_i64(min_i64(n, INT32_MAX), INT32_MIN);
 }
 
-/* Returns the memory that appears free, but that the dataplane will take as its stores fill. */
-static uint64_t unpopulated_bytes(const struct api_view *view)
-{
-	const struct stats_region *r = view->service ? view->region : NULL;
-	struct footprint f = r ? footprint_with(view->config, min_u64(r->shard_count, SHARDS_MAX),
-						view->service->state.engine == ENGINE_RAFT)
-			       : footprint_of(view->config);
-	uint64_t resident = f.daemons + (r ? machine_memory_resident("", r->pid) : 0);
-
-	return f.total - min_u64(f.total, resident);
-}
-
 /* Reads files, so it runs only once per second. */
 static void survey(struct hosted *h, const struct api_view *view)
 {
@@ -308,7 +305,7 @@ static void survey(struct hosted *h, const struct api_view *view)
 	HOSTS_FOREACH (host, h)
 		ram += hosted_report_of(host) ? min_u64(host->report.resident_bytes, 1ull << 48)
 					      : 0;
-	ram -= min_u64(ram, unpopulated_bytes(view));
+	ram -= min_u64(ram, resources_unpopulated_bytes(view));
 	h->summary.ram_mib = (uint32_t)min_u64(ram >> 20, UINT32_MAX);
 	h->summary.flags &= (uint8_t)~SUMMARY_HOSTED_SERVER;
 	if (hosted_find_server(c, h->program, &unused) == 0)
@@ -333,19 +330,40 @@ static bool is_port_taken(const struct config *c, uint16_t port)
 	return fd < 0;
 }
 
-static uint8_t state_of(const struct hosted *h, const struct config *c,
+const char *hosted_port_rival(const struct config *c, uint16_t port)
+{
+	const struct config_endpoint at = hosted_listen_address(c, port);
+
+	if (config_endpoint_overlap(&at, &c->redis_listen))
+		return "redis.listen";
+	if (config_endpoint_overlap(&at, &c->redis_tls_listen))
+		return "redis.tls_listen";
+	return config_endpoint_overlap(&at, &c->metrics_listen) ? "metrics.listen" : NULL;
+}
+
+static bool is_port_unusable(const struct config *c, const struct hosted_definition *d,
+			     uint16_t port)
+{
+	return d->phase == HOSTED_CREATING ? is_port_taken(c, port)
+					   : hosted_port_rival(c, port) != NULL;
+}
+
+static uint8_t state_of(const struct hosted *h, const struct api_view *view,
 			const struct hosted_definition *d)
 {
 	const struct host *host = hosted_find(h, d->name);
 	const struct hosted_report *r = hosted_report_of(host);
 	uint8_t state = r ? (uint8_t)min_u32(r->role + 1, SUMMARY_HOSTED_ROLE) : 0;
+	bool is_mute = r && r->role == HOSTED_ROLE_OWNER && (!r->is_listening || r->cut_off);
 
 	if (host && host->trouble.id != PROBLEM_NONE)
 		state |= SUMMARY_HOSTED_TROUBLE;
-	if (d->phase == HOSTED_CREATING && is_port_taken(c, d->port))
+	if (is_mute || is_port_unusable(view->config, d, d->port))
 		state |= SUMMARY_HOSTED_PORT;
-	if (d->phase == HOSTED_CREATING && is_port_taken(c, d->tls_port))
+	if (is_port_unusable(view->config, d, d->tls_port))
 		state |= SUMMARY_HOSTED_TLS_PORT;
+	if (addresses_complain(view, d->name))
+		state |= SUMMARY_HOSTED_COMPLAINS;
 	return state;
 }
 
@@ -370,7 +388,7 @@ static void summarise(struct hosted *h, const struct api_view *view, bool serves
 		const struct hosted_definition *d = &h->catalog.database[i];
 
 		layout = crc32c_u64(crc32c_u64(layout, d->id), d->memory_bytes);
-		s->state[i] = state_of(h, view->config, d);
+		s->state[i] = state_of(h, view, d);
 	}
 	s->layout = layout;
 }
@@ -448,9 +466,8 @@ static void time_outages(struct hosted *h, struct host *host, const struct api_v
 	const struct hosted_definition *d =
 		hosted_catalog_find(&h->catalog, host->supervisor.database);
 	const struct hosted_report *r = hosted_report_of(host);
-	bool ownerless =
-		d && (h->summary.flags & SUMMARY_HOSTED_SERVES) &&
-		hosted_owner_of(view, (uint32_t)(d - h->catalog.database)) == HOSTED_NO_NODE;
+	bool ownerless = d && (h->summary.flags & SUMMARY_HOSTED_SERVES) &&
+			 !hosted_is_served(view, (uint32_t)(d - h->catalog.database));
 	bool alone = r && r->role == HOSTED_ROLE_OWNER && r->standbys == 0;
 
 	host->ownerless_ns = ownerless ? host->ownerless_ns + elapsed_ns : 0;

@@ -32,7 +32,8 @@ struct host {
 
 	bool was_owner;
 	uint64_t repairs;      /* of `report`, at the last poll */
-	uint64_t ownerless_ns; /* how long no owner has been known while this node serves */
+	uint64_t ownerless_ns; /* how long no listening owner has been known while this node serves
+				*/
 	uint64_t alone_ns;     /* how long this host has been the owner without a standby */
 };
 
@@ -87,6 +88,12 @@ const uint8_t *hosted_state_at(const struct api_view *view, uint8_t node, uint32
 
 /* Return the node that owns catalog.database[index], or HOSTED_NO_NODE. */
 uint8_t hosted_owner_of(const struct api_view *view, uint32_t index);
+
+/* Return whether catalog.database[index] has an owner that accepts clients. */
+bool hosted_is_served(const struct api_view *view, uint32_t index);
+
+/* Return the name of the setting whose listener has this port of a database, or NULL. */
+const char *hosted_port_rival(const struct config *c, uint16_t port);
 
 /* Return the space that the catalog reserves. Its memory omits what the spill files can hold. */
 struct hosted_spare hosted_reserved(const struct hosted *h);

@@ -173,6 +173,8 @@ void primary_poll(struct primary *p, const struct api_view *view, struct monitor
 	p->is_elected = primary_decide(p->is_elected, &round);
 	must(!p->is_elected || is_able); /* a node without a majority gives the address up */
 	p->own.flags = (is_ready ? GATEWAY_READY : 0) | (p->is_elected ? GATEWAY_PRIMARY : 0);
+	if (p->complains)
+		p->own.flags |= GATEWAY_COMPLAINS;
 	table.node[round.self] = p->own;
 	if (!is_due && has_same_entries(&table, &p->table))
 		return;

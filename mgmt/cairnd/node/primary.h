@@ -12,6 +12,7 @@
 /* Zero-initialise before use. */
 struct primary {
 	bool is_elected;       /* the caller may set this to adopt the role of an earlier cairnd */
+	bool complains;	       /* the caller sets this to publish GATEWAY_COMPLAINS */
 	uint8_t live;	       /* bitmap of the peers whose dataplane and cairnd are heard */
 	uint64_t connected_ns; /* since when this node has heard a majority, or 0 */
 	uint64_t polled_ns;

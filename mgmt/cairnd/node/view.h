@@ -15,6 +15,7 @@ struct backups;
 struct config_follow;
 struct hosted;
 struct monitor;
+struct resources;
 struct verify_status;
 
 /* All pointers but the first two may be NULL, and a problem may have the ID PROBLEM_NONE. */
@@ -26,6 +27,7 @@ struct api_view {
 	const struct addresses *addresses;
 	const struct config_follow *follow;
 	const struct backups *backups;
+	const struct resources *resources;
 	const struct stats_region *region;    /* a copy of the running dataplane's */
 	const struct control_status *service; /* likewise, of its view service */
 	const struct local_region *local;     /* likewise, of its local clients */

@@ -50,7 +50,8 @@ static void open_port(struct host *h, enum listeners_kind kind, uint16_t port)
 	char where[CONFIG_ENDPOINT_BYTES];
 	int fd = config_endpoint_bind(&at, SOCK_STREAM);
 
-	if (fd >= 0 && listen(fd, BACKLOG) == 0) {
+	l->is_refused[kind] = fd < 0 || listen(fd, BACKLOG) < 0;
+	if (!l->is_refused[kind]) {
 		socket_watch(&l->socket[kind], h->poll, fd);
 		l->port[kind] = port;
 		log_event(LOG_LEVEL_INFO, "listens", "at=%s", config_endpoint_text(&at, where));

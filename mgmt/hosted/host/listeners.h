@@ -15,8 +15,9 @@ enum listeners_kind { LISTENERS_PLAIN, LISTENERS_TLS, LISTENERS_KINDS };
 
 struct listeners {
 	struct socket socket[LISTENERS_KINDS];
-	uint16_t port[LISTENERS_KINDS]; /* of the open socket */
-	bool is_complete;		/* every port in the definition is open */
+	uint16_t port[LISTENERS_KINDS];	  /* of the open socket */
+	bool is_refused[LISTENERS_KINDS]; /* the last attempt to listen has failed */
+	bool is_complete;		  /* every port in the definition is open */
 	struct problem problem;
 	uint64_t failing_ns; /* since when no port could be opened, or 0 */
 	uint64_t reload_ns;

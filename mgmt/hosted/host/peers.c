@@ -182,11 +182,12 @@ static void describe(struct host *h)
 	own->repairable = h->primary.compare.repairable;
 	own->comparison = h->primary.compare.result;
 	own->lacks_link = h->listeners.lacks_link;
-	own->port = h->definition.port;
-	own->tls_port = h->definition.tls_port;
+	/* Sentinel must not send the clients to another program that has the port. */
+	own->port = h->listeners.is_refused[LISTENERS_PLAIN] ? 0 : h->definition.port;
+	own->tls_port = h->listeners.is_refused[LISTENERS_TLS] ? 0 : h->definition.tls_port;
 	memcpy(own->server, h->admin.info.server, sizeof(own->server));
 	if (own->beat % 16 == 1)
-		hosted_announced_host(h->config, own->port == 0, own->host);
+		hosted_announced_host(h->config, h->definition.port == 0, own->host);
 }
 
 /* Returns true if the stored record differs from the host's own only in its beat and time. */

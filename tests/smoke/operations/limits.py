@@ -62,6 +62,18 @@ def memory_limit(lab):
           "the dataplane reports the limit")
     write(CGROUPS, "memory.max", 1 << 30)
     expect(check(lab).returncode == 0 and restart(lab).code == 0, "the node fits a higher limit")
+    write(CGROUPS, "memory.high", 64 << 20)
+    done = check(lab)
+    expect(done.returncode == 0 and "MemoryHigh" in done.stderr, done)
+    until(lambda: re.search("CAIRN-0166.*MemoryHigh", lab.ctl("health").err), 60, "health warns")
+    write(CGROUPS, "memory.high", "max")
+    write(CGROUPS, "memory.current", 1 << 30)  # other programs have taken the rest
+    until(lambda: "CAIRN-0166" in lab.ctl("health").err, 60, "health reports the shortage")
+    pid, refused = lab.pid("cairn-dataplane", 0), lab.ctl("node", "restart", 0, "--yes")
+    expect(refused.code != 0 and "CAIRN-0210" in refused.err, refused)
+    expect(lab.pid("cairn-dataplane", 0) == pid, "the node keeps running")
+    write(CGROUPS, "memory.current", 0)
+    until(lambda: "CAIRN-0166" not in lab.ctl("health").err, 60, "the warning ends")
 
 
 try:

@@ -71,15 +71,18 @@ def fill(lab, keys, value_bytes, has_gateway):
 def disk_space(lab):
     """Like cluster create, the command enables spill files even without a hosted database."""
     for args, spills in ((), True), (("--set", "storage.spill=false"), False):
-        plan = json.loads(size(lab, "--keys", 1000, "--value-size", 64, *args, "-o", "json").stdout)
+        plan = json.loads(size(lab, "--keys", 100, "--value-size", "1kB", *args, "-ojson").stdout)
         logs = plan["settings"]["storage.wal_bytes"]
         expect(plan["settings"]["storage.spill"] is spills, plan)
-        expect(plan["disk_bytes"] == logs + spills * logs // 2, plan)
+        expect(plan["log_bytes"] == logs + spills * logs // 2, plan)
+        expect(plan["disk_bytes"] == plan["log_bytes"] + logs, "a damaged log can be replaced")
 
 
 def bad_input(lab):
     for args, text in (("", "--keys"), ("--keys 5", "--value-size"), ("--hosted 1KiB", "1KiB"),
                        ("--keys 5 --value-size 2MiB", "2MiB"), ("--hosted 16MiB " * 9, "at most 8"),
+                       ("--keys 1M --value-size 2kB", "such as 1000000"),
+                       ("--keys 5 --value-size 1.3K", "such as 2KiB"),
                        ("--keys 900000000 --value-size 1MiB", "several clusters"),
                        ("--hosted 1GiB --engine paxos", "paxos"),
                        ("--hosted 1GiB --set memory.keys_max=5000", "computes"),

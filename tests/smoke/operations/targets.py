@@ -257,6 +257,15 @@ def check_rehearsal(desk, production):
     until(lambda: desk.ctl("kv", "get", "key").out == "production\n", 30, "production is intact")
 
 
+def check_job_environment(desk):
+    """A job keeps its own variables, and gets none that the choice of the cluster needed."""
+    own = {"CAIRN_ENDPOINTS": "gw:127.0.0.1:9", "CAIRN_KEY": desk.path("job.key")}
+    printed = desk.ctl("lock", "--context", "lab", "nightly", "--", "env", code=0,
+                       env=own | {"CAIRN_LAB_DIR": desk.path("production")})
+    seen = dict(line.split("=", 1) for line in printed.out.splitlines() if "=" in line)
+    expect(own.items() <= seen.items() and "CAIRN_HOST" not in seen, seen)
+
+
 def check_ssh_errors(desk):
     for printed, reported in (
             ("@@@@\nREMOTE HOST IDENTIFICATION HAS CHANGED!\nHost key verification failed.",
@@ -280,6 +289,7 @@ def test(build, _args):
         with desk.cluster(desk.path("production")) as production:
             desk.ctl("context", "set", "production", "production", code=0)
             desk.ctl("kv", "put", "key", "production", code=0)
+            check_job_environment(desk)
             with desk.cluster(desk.path("staging")):
                 desk.ctl("context", "set", "staging", "staging", code=0)
                 check_two_clusters(desk, production)

@@ -1,0 +1,63 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "mgmt/cairnctl/provision/admit.h"
+
+#include <string.h>
+
+#include "mgmt/cli/ask.h"
+#include "mgmt/cli/members.h"
+#include "mgmt/cli/pool.h"
+
+/* An appliance with several NICs removes its addresses from the node's interface. */
+static bool takes_login(const struct fleet_host *host, const char *device)
+{
+	return json_is_false(json_object_get(host->facts, "shares_nics")) &&
+	       strcmp(strchrnul(device, ':'),
+		      pool_text(":%s", ask_text(host->facts, "interface", "?"))) == 0;
+}
+
+/* Before release 0.6.0, which added the fact "shares_nics", af_xdp: took all of a NIC's frames. */
+static bool takes_all_frames(const struct fleet_host *host, const char *device)
+{
+	const json_t *port;
+	size_t i;
+
+	if (strncmp(device, "af_xdp:", 7) != 0 || json_object_get(host->facts, "shares_nics"))
+		return false;
+	json_array_foreach(json_object_get(host->facts, "ports"), i, port)
+	{
+		if (strcmp(ask_text(port, "interface", ""), device + 7) == 0)
+			return false;
+	}
+	return true;
+}
+
+int admit_device(const struct fleet_host *host, const char *device)
+{
+	if (device && takes_login(host, device))
+		return output_fail(
+			CTL_EXIT_CONFLICT, "CAIRN-0923", "choose another NIC, or udp:",
+			"%s would take the management interface of %s; nothing was changed", device,
+			fleet_name(host));
+	if (device && takes_all_frames(host, device))
+		return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0923",
+				   "upgrade the node first, or name a spare NIC",
+				   "%s runs %s, in which %s would cut the host off from that "
+				   "interface; nothing was changed",
+				   fleet_name(host), ask_text(host->facts, "version", "?"), device);
+	return CTL_EXIT_OK;
+}
+
+int admit_address(const json_t *status, uint32_t exempt, const char *ip, const char *fix)
+{
+	for (uint32_t node = 0; node < NODES_MAX; node++) {
+		const json_t *member = members_at(status, node);
+
+		if (!(exempt >> node & 1) && member &&
+		    strcmp(ask_text(member, "address", ""), ip) == 0)
+			return output_fail(
+				CTL_EXIT_CONFLICT, "CAIRN-0315", fix,
+				"node %u already has the address %s; nothing was changed", node,
+				ip);
+	}
+	return CTL_EXIT_OK;
+}
