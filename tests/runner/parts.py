@@ -182,7 +182,10 @@ PARTS = {
     "provision": Part(
         "Getting started; the RPM and the archive; a cluster's first year, with a restore",
         "lab network package portable repositories backups", root=True),
-    "operator": Part("random commands and faults on real servers", "network backups", root=True),
+    "operator": Part("random commands and faults on real servers", "lab network backups package",
+                     root=True),
+    "previous": Part("the previous release's own tests against the new programs",
+                     "lab network backups package redis", root=True),
     "appliance": Part("the appliance's scripts, emulated NICs", "lab network guest image",
                       root=True),
     "container": Part("the container image under an OCI runtime", "package container runtime",

@@ -37,6 +37,11 @@ if not meson.is_cross_build() and get_option('b_sanitize') == 'none'
     args: [files('../smoke/cluster/offload.py'), meson.project_build_root(), 'upgrade'],
     suite: ['smoke', 'upgrade'], is_parallel: false, timeout: 300,
     depends: [upgrade_programs, cairn_bench])
+  foreach name, words : {'short': ['short']}
+    test('previous_' + name, python,
+      args: [files('previous_tests.py'), meson.project_build_root(), words],
+      suite: ['smoke', 'previous'], is_parallel: false, timeout: 2400, depends: product)
+  endforeach
   test('upgrade_packages', python, args: [files('packages.py'), meson.project_build_root()],
     suite: ['smoke', 'upgrade'], is_parallel: false, timeout: 900,
     depends: product)
