@@ -107,6 +107,12 @@ struct space_amount replica_exchange_charge(struct replica *r, struct space_amou
 	return sharing_exchange(r, local);
 }
 
+void replica_end_lease(struct replica *r)
+{
+	if (!is_raft(r))
+		r->lease_end_ns = 0;
+}
+
 void replica_set_patience(struct replica *r, uint64_t pause_ns)
 {
 	if (is_raft(r))

@@ -51,6 +51,9 @@ void replica_set_space(struct replica *r, enum space space, uint32_t keys);
 struct space_amount replica_exchange_charge(struct replica *r, struct space_amount local);
 bool replica_makes_way(struct replica *r);
 
+/* Hermes only: ends the read lease, like an EVENT_LEASE of 0, but needs no step. */
+void replica_end_lease(struct replica *r);
+
 /* Hermes only: ends this incarnation's part in the shard. The view service restarts the node. */
 void replica_retire(struct replica *r);
 

@@ -144,6 +144,7 @@ unit_tests = [
   {'name': 'membership_founding', 'deps': replication_dep, 'rigs': ['membership']},
   {'name': 'membership_trust', 'deps': replication_dep, 'rigs': ['membership']},
   {'name': 'membership_usage', 'deps': replication_dep},
+  {'name': 'membership_stall', 'deps': replication_dep, 'rigs': ['membership']},
   {'name': 'membership_late', 'deps': replication_dep, 'rigs': ['membership']},
   {'name': 'membership_lease', 'deps': replication_dep, 'rigs': ['membership']},
   {'name': 'membership_resumption', 'deps': replication_dep},

@@ -8,6 +8,7 @@
 #include "dataplane/base/key_board.h"
 #include "replication/membership/cadence.h"
 #include "replication/membership/capacities.h"
+#include "replication/membership/disk_stall.h"
 #include "replication/membership/evidence.h"
 #include "replication/membership/trust.h"
 #include "replication/membership/version.h"
@@ -120,6 +121,27 @@ static bool order_capacities(struct view_service *s)
 	if (memcmp(nodes, s->order.capacity, sizeof(nodes)) == 0)
 		return false;
 	memcpy(s->order.capacity, nodes, sizeof(nodes));
+	return true;
+}
+
+/*
+ * Tells the Raft shards which disks have stalled, and which node their leaders must reach. A single
+ * shard needs no anchor, because its leader serves every key. Returns true for a new order.
+ */
+static bool order_raft_hints(struct view_service *s)
+{
+	uint8_t stalled, leader, anchors = UINT8_MAX;
+
+	if (s->base->sb.engine != ENGINE_RAFT)
+		return false;
+	stalled = membership_stalled_disks(s->membership);
+	leader = membership_leader(s->membership);
+	if (s->base->sb.shard_count > 1)
+		anchors = leader < NODES_MAX ? (uint8_t)(1u << leader) : 0;
+	if (stalled == s->order.stalled_disks && anchors == s->order.anchors)
+		return false;
+	s->order.stalled_disks = stalled;
+	s->order.anchors = anchors;
 	return true;
 }
 
@@ -281,6 +303,7 @@ static bool step(struct view_service *s, struct membership_event *ev)
 	s->has_positions = membership_has_positions(s->membership);
 	ordered |= order_owners(s);
 	ordered |= order_capacities(s);
+	ordered |= order_raft_hints(s);
 	ordered |= s->order.pause_ns != membership_pause_ns(s->membership);
 	s->order.pause_ns = membership_pause_ns(s->membership);
 	ordered |= s->order.idle_ns != membership_idle_ns(s->membership);
@@ -418,6 +441,8 @@ static bool carry_out(struct view_service *s)
 		replica_limits(s->base->own[i])->old_view = !s->order.current;
 		replica_limits(s->base->own[i])->stale_disk = s->order.stale_disk;
 		replica_limits(s->base->own[i])->idle_ns = s->order.idle_ns;
+		replica_limits(s->base->own[i])->stalled_disks = s->order.stalled_disks;
+		replica_limits(s->base->own[i])->anchors = s->order.anchors;
 		replica_set_paths(s->base->own[i], s->order.paths);
 		if (s->order.trusted)
 			replica_trust_disk(s->base->own[i]);
@@ -472,6 +497,7 @@ static uint64_t look_mark(struct view_service *s)
 
 static struct view_board_health own_health(struct view_service *s)
 {
+	uint64_t disk_wait_ns = wal_pending_ns(s->log->wal, s->base->now_ns);
 	struct view_board_health h = {
 		.epoch = s->base->shard_count != 0 ? shards_epoch(s->shards)
 			 : s->done == s->version   ? s->order.view.epoch
@@ -482,6 +508,7 @@ static struct view_board_health own_health(struct view_service *s)
 		.heard = (uint8_t)~0u,
 		.voters = VOTER_SUMMARY_EMPTY,
 		.disk_ns = wal_latency_ns(s->log->wal, s->base->now_ns),
+		.disk_wait_us = (uint32_t)min_u64(disk_wait_ns / 1000, UINT32_MAX),
 		.rounds = s->base->count.polls,
 		.began = s->began,
 		/* Before the first poll, the open log may be an old one of another worker. */
@@ -552,6 +579,7 @@ static void add_worker(struct view_service *s, uint16_t index, struct membership
 	sum->stuck |= h->stuck;
 	sum->raft_nodes |= h->raft_nodes;
 	sum->disk_ns = max_u64(sum->disk_ns, h->disk_ns);
+	sum->disk_wait_us = max_u32(sum->disk_wait_us, h->disk_wait_us);
 	sum->progress_count += h->rounds;
 	sum->began += h->began;
 	sum->mark += h->mark;
@@ -611,6 +639,7 @@ static void report_health(struct view_service *s)
 		.stuck = own.stuck,
 		.raft_nodes = own.raft_nodes,
 		.disk_ns = own.disk_ns,
+		.disk_wait_us = own.disk_wait_us,
 		.progress_count = own.rounds,
 		.began = own.began,
 		.mark = own.mark,

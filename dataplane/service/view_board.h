@@ -36,6 +36,7 @@ struct view_board_order {
 	struct capacity capacity[NODES_MAX]; /* capacities_in_force */
 	uint64_t pause_ns;	       /* membership_pause_ns */
 	uint64_t idle_ns;	       /* membership_idle_ns */
+	uint8_t stalled_disks, anchors;	       /* as in replica_limits */
 	struct congestion_path paths[NODES_MAX]; /* membership_paths */
 };
 
@@ -47,6 +48,7 @@ struct view_board_health {
 	uint8_t heard, stuck, raft_nodes; /* as in membership_health */
 	struct voter_summary voters;
 	uint64_t disk_ns;
+	uint32_t disk_wait_us; /* as in membership_health */
 	uint64_t rounds;      /* grows while it goes round */
 	uint64_t began, mark; /* wal_extent: when this life began; now */
 	uint32_t entries, committed; /* as in membership_health */

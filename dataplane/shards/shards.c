@@ -116,7 +116,14 @@ bool shards_take_lease(struct shards *s, uint32_t epoch, uint64_t lease_end_ns)
 				    .lease_epoch = epoch,
 				    .lease_end_ns = lease_end_ns };
 
-		done &= shards_step(s, s->base->shard[i], &ev);
+		if (shards_step(s, s->base->shard[i], &ev))
+			continue;
+		/* A step needs log space, but the other nodes must not wait for this node's disk.
+		 */
+		if (lease_end_ns == 0)
+			replica_end_lease(s->base->own[i]);
+		else
+			done = false;
 	}
 	readers_update_all(s);
 	return done;

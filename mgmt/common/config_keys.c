@@ -220,7 +220,8 @@ const struct config_key config_keys[] = {
 	  .value = "250",
 	  .help = "A member is excluded if, for this long, its disk or network latency exceeds\n"
 		  "both slow_floor_us and slow_factor times that of the other members. At least\n"
-		  "detect_us." },
+		  "detect_us. Unless this is set, a disk that completes no write at all is\n"
+		  "excluded much sooner; see docs/guides/timers.md." },
 	{ "timers", "slow_floor_us", CONFIG_NUMBER, AT(timers_slow_floor_us), .min = 100,
 	  .max = 60000000, .value = "1000",
 	  .help = "Latency below this threshold never counts as slow. See slow_ms." },

@@ -20,6 +20,12 @@ void config_timers_choose(struct config *c, const char *root);
 /* Returns the heartbeat interval for idle times, or 0 if the timers in effect allow none. */
 uint64_t config_timers_idle_us(const struct config *c);
 
+/*
+ * Returns how long a log write may be pending before its disk counts as stalled. Returns 0 if the
+ * file sets slow_ms, which then applies to stalled disks too.
+ */
+uint64_t config_timers_stall_us(const struct config *c);
+
 /* Returns "dedicated", "shared" or "configured". */
 const char *config_timers_name(const struct config *c);
 

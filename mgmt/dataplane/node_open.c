@@ -352,6 +352,7 @@ static void membership_settings(const struct config *c, struct membership_config
 	m->holddown_ns = c->timers_holddown_ms * 1000000u;
 	m->slow_ns = c->timers_slow_ms * 1000000u;
 	m->slow_floor_ns = c->timers_slow_floor_us * 1000u;
+	m->stall_ns = config_timers_stall_us(c) * 1000u;
 	m->slow_factor = (uint32_t)c->timers_slow_factor;
 	m->drift_ppm = NODE_DRIFT_PPM;
 }

@@ -22,7 +22,9 @@ struct replica_limits {
 	/* Wall clock minus now_ns, in ms. A node without one takes no part in timekeeping. */
 	bool has_wall;
 	int64_t wall_offset_ms;
-	uint64_t idle_ns;      /* membership_idle_ns; call replica_set_patience after a change */
+	uint64_t idle_ns; /* membership_idle_ns; call replica_set_patience after a change */
+	/* Raft engine: bitmaps for raft_set_stalled_disks and raft_set_anchors; likewise. */
+	uint8_t stalled_disks, anchors;
 	uint64_t disk_wait_ns; /* Raft engine: the age of the oldest log write in flight */
 	/* Memory is low. A Raft shard collects even tombstones that an offline node could use. */
 	bool tight;

@@ -57,6 +57,8 @@ static bool has_load(const struct membership *m)
 
 static bool is_unsettled(const struct membership *m)
 {
+	if (disk_stall_is_suspected(m))
+		return true;
 	return m->health.lags || m->health.failed || !identity_is_known(m) ||
 	       raft_leader(m->raft) >= NODES_MAX || m->applied < raft_last(m->raft) ||
 	       m->agreed.shadows != 0 || m->view.read_only || misses_peer(m);

@@ -187,6 +187,8 @@ static bool may_ask(const struct membership *m)
 
 static void fill_report(struct membership *m, struct membership_report *r)
 {
+	uint8_t leader = raft_leader(m->raft);
+
 	*r = (struct membership_report) {
 		.seq = ++m->report_seq,
 		.revision = m->agreed.revision,
@@ -199,6 +201,9 @@ static void fill_report(struct membership *m, struct membership_report *r)
 		.raft_nodes = m->health.raft_nodes,
 		.raft_voters = m->health.raft_voters,
 		.capacity = m->health.capacity,
+		.disk_wait_us = (uint32_t)min_u64(m->disk_stall.waited_ns / 1000u, UINT32_MAX),
+		.stalls = m->disk_stall.confirmed,
+		.follows = leader < NODES_MAX ? (uint8_t)(leader + 1) : 0,
 	};
 	r->flags |= m->giving_up && m->health.unleased ? REPORT_GAVE_UP : 0;
 	r->flags |= !m->giving_up && may_ask(m) ? REPORT_ASK : 0;
@@ -235,12 +240,28 @@ static void keep_report(struct membership *m, uint8_t node, uint32_t incarnation
 	usage_hear(m, node, r);
 }
 
+/*
+ * A member with a stalled disk acknowledges nothing, so a new leader never sends it the entry that
+ * excludes it. The leader's grants tell it instead. Giving up a lease is always safe. The request
+ * lapses when the member no longer follows that leader.
+ */
+static bool is_asked_to_release(const struct membership *m)
+{
+	uint8_t leader = raft_leader(m->raft);
+
+	return leader < NODES_MAX && membership_has(m->release_asked_by, leader);
+}
+
 /* consider_giving_up: somebody is about to exclude this node: it need not wait for the lease. */
 static void consider_giving_up(struct membership *m, struct membership_actions *a)
 {
 	bool wanted = !is_member(&m->latest, m->config.node, m->config.incarnation);
 	struct membership_action *lease;
 
+	if (is_asked_to_release(m))
+		wanted = true;
+	else
+		m->release_asked_by = 0;
 	if (wanted == m->giving_up)
 		return;
 	m->giving_up = wanted;
@@ -264,6 +285,7 @@ static void send_report(struct membership *m, uint8_t to, const struct membershi
 	membership_report_encode(m->report_out, r);
 	message = membership_send(a, to, MEMBERSHIP_REPORT, m->report_out, MEMBERSHIP_REPORT_BYTES);
 	message->index = r->raft_voters;
+	message->id = membership_report_encode_id(r);
 	message->commit = m->cadence.offer_ns[m->config.node];
 	capacities_to_report(message, r->capacity);
 }
@@ -355,6 +377,12 @@ static bool leads_surely(const struct membership *m)
 	return membership_leads(m) && (lease_end_ns == 0 || lease_end_ns > m->now_ns);
 }
 
+static bool is_being_excluded(const struct membership *m, uint8_t node, uint32_t incarnation)
+{
+	return is_member(&m->agreed, node, incarnation) &&
+	       !is_member(&m->latest, node, incarnation);
+}
+
 static void answer_report(struct membership *m, const struct membership_event *ev,
 			  const struct membership_report *r, struct membership_actions *a)
 {
@@ -392,6 +420,8 @@ static void answer_report(struct membership *m, const struct membership_event *e
 	}
 	if (leads_surely(m))
 		g.flags |= GRANT_LEADS;
+	if (membership_leads(m) && is_being_excluded(m, ev->from, ev->incarnation))
+		g.flags |= GRANT_RELEASE;
 	m->counters.grants_sent += (g.flags & GRANT_GIVEN) != 0;
 	m->counters.grants_refused += (r->flags & REPORT_ASK) && !(g.flags & GRANT_GIVEN);
 	membership_send(a, membership_bit(ev->from), MEMBERSHIP_GRANT, m->grant_out,
@@ -418,6 +448,7 @@ void lease_on_report(struct membership *m, const struct membership_event *ev,
 		return;
 	r.raft_voters = (uint8_t)ev->message->index;
 	r.capacity = capacities_from_report(ev->message);
+	membership_report_decode_id(ev->message->id, &r);
 	if (may_be_former(m, ev)) {
 		answer_report(m, ev, &r, a); /* a new disk starts anew, above the floor */
 		return;
@@ -478,10 +509,12 @@ void lease_on_grant(struct membership *m, const struct membership_event *ev,
 		return;
 	watch_measure(m, ev->from, g.sent_ns);
 	if ((g.flags & GRANT_LOW) && g.floor >= m->config.incarnation)
-		membership_want_restart(m, g.floor, a);
+		membership_restart_to_rejoin(m, g.floor, a);
 	if ((g.flags & GRANT_STATE) && g.state.revision > m->agreed.revision)
 		membership_adopt(m, &g.state, a);
 	m->current |= (g.flags & GRANT_LEADS) != 0;
+	if (ev->from == raft_leader(m->raft))
+		m->release_asked_by = g.flags & GRANT_RELEASE ? membership_bit(ev->from) : 0;
 	/* True for ever: when it answered, nothing that it had acknowledged left this node out. */
 	if (g.flags & GRANT_GIVEN)
 		take_grant(&m->confirmed, ev->from, g.seq, &g);

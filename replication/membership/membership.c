@@ -105,6 +105,17 @@ void membership_want_restart(struct membership *m, uint32_t floor, struct member
 	restart->code = m->self.forgot;
 }
 
+/*
+ * A restart would wait for a stalled disk. Until the disk resumes, the excluded node therefore
+ * keeps reporting, and refuses its clients so that they turn to other nodes at once.
+ */
+void membership_restart_to_rejoin(struct membership *m, uint32_t floor,
+				  struct membership_actions *a)
+{
+	if (!disk_stall_is_local(m))
+		membership_want_restart(m, floor, a);
+}
+
 /* ---- states ---------------------------------------------------------------------------------- */
 
 bool membership_entry_state(const struct raft_entry *e, const struct membership_state *before,
@@ -249,7 +260,7 @@ void membership_adopt(struct membership *m, const struct membership_state *s,
 	install(m, a);
 	lease_update(m, a);
 	if (retired(m) && m->started)
-		membership_want_restart(m, m->config.incarnation, a);
+		membership_restart_to_rejoin(m, m->config.incarnation, a);
 }
 
 /* ---- the door -------------------------------------------------------------------------------- */
@@ -432,6 +443,7 @@ static void look_around(struct membership *m, struct membership_actions *a)
 {
 	m->report_ns = m->now_ns + m->config.heartbeat_ns + m->cadence.delay_ns;
 	trust_look(m, a);
+	disk_stall_look(m);
 	if (m->agreed.revision != 0)
 		lease_send_report(m, a);
 	else /* a peer that has seen a delayed message of an older release sends no state */
@@ -445,6 +457,7 @@ static void look_around(struct membership *m, struct membership_actions *a)
 		 (raft_wants_compact(m->raft) != 0 && raft_wants_compact(m->raft) <= m->applied));
 	watch_look(m);
 	evidence_look(m, a);
+	disk_stall_test(m, a);
 	plan_look(m);
 	address_look(m, a);
 	if (membership_leads(m) && m->proposed == 0 && !m->pending.propose)
@@ -478,6 +491,16 @@ static void mute(struct membership_actions *a, uint8_t from_type)
 	a->count = kept;
 }
 
+static void on_health(struct membership *m, struct membership_actions *a)
+{
+	bool was_stalled = disk_stall_is_local(m);
+
+	disk_stall_on_health(m);
+	identity_on_health(m, a);
+	if (was_stalled && retired(m))
+		membership_restart_to_rejoin(m, m->config.incarnation, a);
+}
+
 static void on_event(struct membership *m, const struct membership_event *event,
 		     struct membership_actions *actions)
 {
@@ -497,7 +520,7 @@ static void on_event(struct membership *m, const struct membership_event *event,
 		break;
 	case MEMBERSHIP_EVENT_HEALTH:
 		m->health = *event->health;
-		identity_on_health(m, actions);
+		on_health(m, actions);
 		break;
 	case MEMBERSHIP_EVENT_COMMAND:
 		command_on_event(m, event, actions);

@@ -43,6 +43,7 @@ struct membership_config {
 	uint64_t holddown_ns;	/* a node left out alive stays out for so long, at least */
 	uint64_t slow_ns;	/* slower than slow_factor x the others for so long: left out */
 	uint64_t slow_floor_ns; /* what is faster than this is never slow */
+	uint64_t stall_ns;	/* threshold of a stalled disk (disk_stall.h); 0: none */
 	uint64_t queue_ns;	/* target of congestion control; 0 leaves all paths unlimited */
 	uint32_t slow_factor;	/* 0: nobody is left out for being slow */
 	uint32_t incarnation;
@@ -99,6 +100,7 @@ struct membership_health {
 	uint8_t space;		 /* enum space */
 	uint8_t late;		 /* stall_encode of the workers' rounds */
 	bool lags;		 /* a worker has not run since the last two of these events */
+	uint32_t disk_wait_us;	 /* age of the oldest log write in flight; padding before 0.7.0 */
 	uint64_t keys;
 	uint64_t reads; /* served since the start */
 	struct capacity capacity;
@@ -189,6 +191,8 @@ enum membership_note {
 	NOTE_OUTDATED,	      /* node is refused, because it runs the release `value` */
 	NOTE_EVIDENCE, /* node has evidence that the cluster has lost writes */
 	NOTE_REMOVAL_CANCELLED, /* leader: node stays, because another command relies on it */
+	NOTE_DISK_STALLED, /* leader: a write of node has been pending for `value` ns */
+	NOTE_DISK_RESUMED, /* this node's disk has completed a write after `value` ns */
 	NOTE_COUNT
 };
 
@@ -423,6 +427,12 @@ const struct congestion_path *membership_paths(const struct membership *m);
  * nobody need be taken for dead for that (raft_set_patience). 0: they do not.
  */
 uint64_t membership_pause_ns(const struct membership *m);
+
+/*
+ * Returns the leader of the view service, or RAFT_NODE_NONE. A node that cannot reach the leader
+ * learns its ID from the other nodes' reports.
+ */
+uint8_t membership_leader(const struct membership *m);
 
 /* Returns whether the node's latest known process has announced its end. */
 bool membership_has_exited(const struct membership *m, uint8_t node);

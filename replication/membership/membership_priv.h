@@ -12,6 +12,7 @@
 
 #include "replication/core/wire/raft_wire.h"
 #include "replication/membership/cadence.h"
+#include "replication/membership/disk_stall.h"
 #include "replication/membership/evidence.h"
 #include "replication/membership/founding.h"
 #include "replication/membership/version.h"
@@ -206,6 +207,7 @@ struct membership {
 	uint32_t lease_epoch;
 	uint64_t gave_up_seq; /* grants for reports up to it are void */
 	bool giving_up;
+	uint8_t release_asked_by; /* bitmap of the leader whose last grant had GRANT_RELEASE */
 
 	struct membership_health health;
 	struct membership_peer peer[NODES_MAX];
@@ -224,6 +226,7 @@ struct membership {
 	struct membership_own_life self;
 	struct evidence evidence;
 	struct cadence cadence;
+	struct disk_stall disk_stall;
 	struct membership_rival rival[NODES_MAX];
 	uint8_t strangers; /* bitmap: they asked, and say that they have data: they are asked, too
 			    */
@@ -297,6 +300,9 @@ void membership_adopt(struct membership *m, const struct membership_state *s,
 		      struct membership_actions *a);
 bool membership_leads(const struct membership *m);
 void membership_want_restart(struct membership *m, uint32_t floor, struct membership_actions *a);
+/* The same for an excluded node. It does nothing while the node's disk is stalled. */
+void membership_restart_to_rejoin(struct membership *m, uint32_t floor,
+				  struct membership_actions *a);
 /*
  * membership_entry_state: the state an entry makes out of the one before; false: it was made from
  * another one, and makes nothing.

@@ -145,6 +145,9 @@ void plan_look(struct membership *m)
  */
 static bool is_replaceable(const struct membership *m, uint8_t node)
 {
+	/* The others have proved their disks by confirming the stall. */
+	if (membership_has(membership_stalled_disks(m), node))
+		return true;
 	for (uint8_t n = 0; n < NODES_MAX; n++)
 		if (n != node && membership_has(m->agreed.members, n) &&
 		    m->now_ns - m->watch[n].copies_ns < 2u * m->config.slow_ns)

@@ -123,8 +123,8 @@ void version_finish_step(const struct membership *m, struct membership_actions *
 		bool sends = action->kind == MEMBERSHIP_ACTION_SEND;
 
 		if (sends && carries_release(message))
-			message->id = version_release_of(m, m->config.node) |
-				      (uint64_t)version_logged(m) << LOGGED_SHIFT;
+			message->id |= version_release_of(m, m->config.node) |
+				       (uint64_t)version_logged(m) << LOGGED_SHIFT;
 		else if (sends)
 			action->to &= (uint8_t)~nodes_older_than(m, release_needed(m, message));
 		if (sends && action->to == 0)

@@ -86,6 +86,21 @@ bool watch_hears_majority(const struct membership *m)
 	return raft_conf_quorum(raft_conf(m->raft), watch_running(m));
 }
 
+uint8_t membership_leader(const struct membership *m)
+{
+	uint8_t leader = raft_leader(m->raft);
+
+	for (uint8_t n = 0; n < NODES_MAX && leader >= NODES_MAX; n++) {
+		uint8_t follows = m->last[n].follows;
+		/* A peer may not know yet that this node has stepped down. */
+		bool is_other_node = follows != 0 && follows != m->config.node + 1;
+
+		if (n != m->config.node && is_other_node && watch_alive(m, n))
+			leader = (uint8_t)(follows - 1);
+	}
+	return leader;
+}
+
 bool watch_has_down_member(const struct membership *m)
 {
 	for (uint8_t n = 0; n < NODES_MAX; n++)
@@ -262,7 +277,8 @@ static bool looks_slow(const struct membership *m, uint8_t node)
 
 bool watch_is_slow(const struct membership *m, uint8_t node)
 {
-	return since_lasts(m->watch[node].slow_ns, m->config.slow_ns, m->now_ns);
+	return membership_has(membership_stalled_disks(m), node) ||
+	       since_lasts(m->watch[node].slow_ns, m->config.slow_ns, m->now_ns);
 }
 
 bool watch_is_late(const struct membership *m, uint8_t node)
@@ -272,7 +288,9 @@ bool watch_is_late(const struct membership *m, uint8_t node)
 
 void watch_tell_slow(struct membership *m, uint8_t node)
 {
-	if (m->watch[node].late)
+	if (membership_has(membership_stalled_disks(m), node))
+		membership_note(m, NOTE_DISK_STALLED, node, m->last[node].disk_wait_us * 1000ull);
+	else if (m->watch[node].late)
 		membership_note(m, NOTE_LATE, node,
 				stall_share(m->peer[node].usage.late) * 1000u / 16u);
 	else if (exceeds(m, disk_ns(m, node), median_disk_ns(m, node)))
@@ -405,7 +423,7 @@ static bool is_well(const struct membership *m, uint8_t node)
 	const struct membership_peer *p = &m->peer[node];
 
 	return watch_alive(m, node) && p->progress && !p->failed && connected(m, node) &&
-	       m->watch[node].slow_ns == 0;
+	       m->watch[node].slow_ns == 0 && !watch_is_slow(m, node);
 }
 
 /*
@@ -475,6 +493,7 @@ void watch_look(struct membership *m)
 {
 	m->pause_ns = usual_pause_ns(m);
 	raft_set_patience(m->raft, m->pause_ns);
+	raft_set_stalled_disks(m->raft, membership_stalled_disks(m));
 	for (uint8_t n = 0; n < NODES_MAX; n++)
 		if (m->agreed.node[n].want != WANT_NONE)
 			look_at(m, n);

@@ -11,6 +11,7 @@
  *  0.3.0 sends zero in that field and ignores it. The same applies to a REPORT's commit field,
  *  which holds the heartbeat interval that the sender offers, in nanoseconds (cadence.h).
  *  Both terms and the upper bytes of the index hold its capacity (capacities_to_report).
+ *  Bytes 2 to 7 of a REPORT's id field hold u8 stalls, u8 follows and u32 disk_wait_us.
  * GRANT (40 bytes, plus the state if there is one)
  *   0  u64 seq     8  u64 sent_ns    16  u64 conf_index      24  u32 floor   28  conf, 4 bytes
  *  32  u8 flags (GRANT_*)            33  3 zero bytes        36  u32 lease_us
@@ -64,6 +65,21 @@ bool membership_report_decode(const uint8_t *in, uint32_t bytes, struct membersh
 	ret->raft_nodes = in[68];
 	memcpy(ret->part, in + 69, USAGE_PART);
 	return true;
+}
+
+uint64_t membership_report_encode_id(const struct membership_report *r)
+{
+	return (uint64_t)r->stalls << 16 | (uint64_t)r->follows << 24 |
+	       (uint64_t)r->disk_wait_us << 32;
+}
+
+void membership_report_decode_id(uint64_t id, struct membership_report *r)
+{
+	uint8_t follows = (uint8_t)(id >> 24);
+
+	r->stalls = (uint8_t)(id >> 16);
+	r->follows = follows <= NODES_MAX ? follows : 0;
+	r->disk_wait_us = (uint32_t)(id >> 32);
 }
 
 uint32_t membership_grant_encode(uint8_t *out, const struct membership_grant *g)

@@ -33,6 +33,10 @@ struct membership_report {
 	uint8_t stuck, heard, raft_nodes;
 	uint8_t raft_voters;	  /* sent in the message's index field */
 	struct capacity capacity; /* see capacities_to_report */
+	/* Sent in the message's id field. Releases before 0.7.0 send zeros and ignore them. */
+	uint32_t disk_wait_us;	  /* disk_stall.waited_ns */
+	uint8_t stalls;		  /* disk_stall.confirmed */
+	uint8_t follows;	  /* the ID of the sender's leader plus one; 0: none */
 	uint8_t part[USAGE_PART]; /* see usage.c */
 };
 #define MEMBERSHIP_REPORT_BYTES 72u
@@ -42,6 +46,8 @@ struct membership_report {
 #define GRANT_LOW   0x04u /* the requester must restart with an incarnation above `floor` */
 /* The sender is the leader, so no newer state exists. */
 #define GRANT_LEADS 0x08u
+/* The sender leads and has proposed to exclude the requester, which should give up its lease. */
+#define GRANT_RELEASE 0x10u
 
 struct membership_grant {
 	uint64_t seq, sent_ns; /* copied from the report */
@@ -113,6 +119,9 @@ struct membership_answer {
 
 void membership_report_encode(uint8_t *out, const struct membership_report *r);
 bool membership_report_decode(const uint8_t *in, uint32_t bytes, struct membership_report *ret);
+/* These two convert the part of a report that is sent in the id field of its message. */
+uint64_t membership_report_encode_id(const struct membership_report *r);
+void membership_report_decode_id(uint64_t id, struct membership_report *r);
 uint32_t membership_grant_encode(uint8_t *out, const struct membership_grant *g);
 bool membership_grant_decode(const uint8_t *in, uint32_t bytes, struct membership_grant *ret);
 void membership_command_encode(uint8_t *out, const struct membership_command *c);

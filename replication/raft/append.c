@@ -16,15 +16,6 @@
 #include "replication/core/transfer/narrow.h"
 #include "replication/raft/raft_priv.h"
 
-/* A follower unheard for so many heartbeats does not keep witnesses out. */
-#define WITNESS_HEARTBEATS 4u
-
-/*
- * Nor does one that responds but acknowledges no entry for this many election timeouts. It may lack
- * the space for a snapshot, which only committed deletes can change.
- */
-#define WITNESS_STALL_ELECTIONS 10u
-
 static void raft_append_move(struct raft *r, struct raft_peer *p, enum raft_progress to)
 {
 	must(p->state != to);
@@ -438,20 +429,10 @@ static uint64_t quorum_with_witnesses(const struct raft *r)
 /* raft_append_shown: the last entry that a witness may see now. */
 static uint64_t raft_append_shown(const struct raft *r)
 {
-	uint64_t recent_ns = WITNESS_HEARTBEATS * r->config.heartbeat_ns + r->idle_ns;
-	uint64_t stall_ns = WITNESS_STALL_ELECTIONS * r->config.election_ns;
-	uint8_t heard = raft_bit(r->config.node);
 	uint64_t limit;
 
-	for (uint32_t i = 0; i < NODES_MAX; i++) {
-		if (r->now_ns - r->peers[i].acked_ns <= recent_ns &&
-		    r->now_ns - r->peers[i].progress_ns <= stall_ns &&
-		    !raft_peer_only_votes(&r->peers[i]))
-			heard |= raft_bit((uint8_t)i);
-	}
-	heard &= (uint8_t)~r->conf.witnesses;
 	/* Never what the leader itself may lose yet: only it could lead a witness that has more. */
-	limit = min_u64(r->durable, raft_conf_quorum(&r->conf, heard) ? r->commit : r->last);
+	limit = min_u64(r->durable, raft_witness_stands_in(r) ? r->last : r->commit);
 	/* Nor what nobody has that stays, when the leader has to go. */
 	if (!(r->conf.voters & raft_bit(r->config.node)))
 		limit = min_u64(limit, raft_append_held(r));

@@ -62,6 +62,7 @@ struct raft *raft_init(void *mem, const struct raft_config *config)
 	r->lacks_vote = config->forgot;
 	r->suspect = config->suspect;
 	r->regain_pair = RAFT_NODE_NONE;
+	r->anchors = UINT8_MAX;
 	r->vote = RAFT_NODE_NONE;
 	r->leader = r->told_leader = RAFT_NODE_NONE;
 	r->resign_to = r->transfer_to = RAFT_NODE_NONE;
@@ -501,6 +502,8 @@ static void raft_tick(struct raft *r)
 {
 	if (r->failed)
 		return;
+	if (r->conf.witnesses != 0)
+		raft_witness_tick(r);
 	if (r->role != RAFT_LEADER) {
 		if (r->now_ns >= r->election_at_ns)
 			raft_election_tick(r);

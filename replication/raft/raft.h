@@ -151,6 +151,16 @@ void raft_set_commit_max(struct raft *r, uint64_t index);
  */
 void raft_set_patience(struct raft *r, uint64_t pause_ns);
 
+/* Names the followers whose disks have stalled. A witness stands in for them without delay. */
+void raft_set_stalled_disks(struct raft *r, uint8_t nodes);
+
+/*
+ * Keeps the leaders of several groups on one side of a partial partition. A leader that reaches
+ * none of the anchors lets no witness stand in for a data node that could lead instead, and soon
+ * steps down. By default every node is an anchor.
+ */
+void raft_set_anchors(struct raft *r, uint8_t nodes);
+
 /* Adapts the entries in flight to a follower, and their retransmission, to the path. */
 void raft_set_path(struct raft *r, uint8_t node, struct congestion_path path);
 

@@ -215,6 +215,8 @@ struct raft {
 	uint8_t beat_due, notice_due; /* bitmaps: heartbeat of this round, word of the commit */
 	uint64_t beat_ns, idle_ns;    /* the next round is due; raft_set_idle */
 	uint64_t lease_end_ns;
+	uint8_t stalled_disks, anchors; /* raft_set_stalled_disks, raft_set_anchors */
+	uint8_t vain_step_downs;	/* since an anchor last led (witness.c) */
 	uint8_t leaving; /* bitmap: left the conf, and shall hear so */
 	uint64_t leaving_ns;
 	uint8_t transfer_to;
@@ -373,6 +375,11 @@ uint8_t raft_suspect_abstention(const struct raft *r);
 bool raft_suspect_pump(struct raft *r, struct raft_actions *a);
 void raft_suspect_on_heartbeat_ack(struct raft *r, uint8_t from, const struct raft_message *m);
 bool raft_suspect_confirms(const struct raft *r, uint8_t followers, uint64_t round);
+
+/* witness.c. Returns whether the leader may send uncommitted entries to witnesses. */
+bool raft_witness_stands_in(const struct raft *r);
+/* A leader that has waited too long for an anchor steps down. */
+void raft_witness_tick(struct raft *r);
 
 /* relay.c */
 void raft_relay_on_shorter_log(struct raft *r, const struct raft_message *pre_vote);

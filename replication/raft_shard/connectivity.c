@@ -97,6 +97,25 @@ static uint32_t disconnected_from(const struct replica *r, uint8_t node, uint8_t
 	return sum;
 }
 
+/*
+ * Ranks a node as leader; lower is better. Above all, a leader must reach a majority. Next, it
+ * should reach the anchor, so that one node can serve the keys of all shards.
+ */
+static uint32_t rank_of(const struct replica *r, uint8_t node, uint8_t others)
+{
+	const struct raft_conf *c = raft_conf(raft_shard_of(r)->raft);
+	uint8_t anchor = raft_bits(r->limits.anchors) == 1 ? r->limits.anchors & others : 0;
+	uint32_t broken = disconnected_from(r, node, others), rank = broken;
+
+	if (broken == 0)
+		return 0;
+	if (disconnected_from(r, node, anchor) != 0)
+		rank += NODES_MAX;
+	if (2 * disconnected_from(r, node, others & c->voters) >= raft_bits(c->voters))
+		rank += 2 * NODES_MAX;
+	return rank;
+}
+
 uint8_t shard_connectivity_best(const struct replica *r, uint8_t fit)
 {
 	const struct raft_conf *c = raft_conf(raft_shard_of(r)->raft);
@@ -106,7 +125,7 @@ uint8_t shard_connectivity_best(const struct replica *r, uint8_t fit)
 
 	others &= alive(r);
 	for (uint8_t n = 0; n < r->config.node_count; n++) {
-		uint32_t sum = disconnected_from(r, n, others);
+		uint32_t sum = rank_of(r, n, others);
 
 		if (!(fit & replica_bit(n)) || sum > least)
 			continue;

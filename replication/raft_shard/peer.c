@@ -219,6 +219,8 @@ void raft_shard_set_patience(struct replica *r, uint64_t pause_ns)
 {
 	raft_set_patience(raft_shard_of(r)->raft, pause_ns);
 	raft_set_idle(raft_shard_of(r)->raft, r->limits.idle_ns);
+	raft_set_stalled_disks(raft_shard_of(r)->raft, r->limits.stalled_disks);
+	raft_set_anchors(raft_shard_of(r)->raft, r->limits.anchors);
 }
 
 void raft_shard_set_paths(struct replica *r)

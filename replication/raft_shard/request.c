@@ -308,6 +308,19 @@ static bool may_refuse_at_once(const struct replica *r)
 	       (shard_read_has_lease(r) || shard_request_space(r) != SPACE_LOW);
 }
 
+/*
+ * A follower with a stalled disk acknowledges nothing, so its leader soon stops sending it entries.
+ * It still responds to probes, and clients would keep waiting for it unless it turned them away.
+ */
+static bool cannot_serve(const struct replica *r)
+{
+	bool is_stalled = (r->limits.stalled_disks & replica_bit(r->config.node)) != 0;
+
+	if (is_stalled && !raft_shard_leads(raft_shard_of(r)))
+		return true;
+	return r->failed || !r->member || leaderless(r);
+}
+
 /* refusal: why nothing can come of the request here; before anything is sent. */
 static enum status refusal(const struct replica *r, const struct event *ev)
 {
@@ -317,7 +330,7 @@ static enum status refusal(const struct replica *r, const struct event *ev)
 	enum status status;
 	uint8_t space;
 
-	if (r->failed || !r->member || leaderless(r))
+	if (cannot_serve(r))
 		return STATUS_NOT_SERVING;
 	if (type_reads(type))
 		return STATUS_OK;
@@ -862,7 +875,7 @@ static bool is_in_line(const struct replica *r, const struct pending_request *k)
 
 static void visit(struct replica *r, struct pending_request *k, struct actions *a)
 {
-	bool lost = !r->member || r->failed || leaderless(r);
+	bool lost = cannot_serve(r);
 
 	if (k->expiring) { /* what it has asked for may be lost */
 		k->expiring = false;

@@ -27,6 +27,10 @@ static const struct {
 	[NOTE_UNREACHABLE] = { "unreachable", "%s cannot be reached by other members", true,
 			       false },
 	[NOTE_SLOW_DISK] = { "slow", "%s is slow: a durable write takes %llu us", true, true },
+	[NOTE_DISK_STALLED] = { "slow", "the disk of %s has been stalled for %llu ms",
+				true, true },
+	[NOTE_DISK_RESUMED] = { "disk_resumed", "the disk of %s resumed after a stall of %llu ms",
+				true, true },
 	[NOTE_SLOW_LINK] = { "slow", "%s is slow: its shortest round trip takes %llu us", true,
 			     true },
 	[NOTE_LATE] = { "slow",
@@ -107,11 +111,20 @@ static void view_text(const struct membership_state *s, char *out, size_t bytes)
 	}
 }
 
+/* Converts a time in nanoseconds to the unit that the note's text names. */
+static uint64_t shown_value(const struct control_event *e)
+{
+	if (e->note == NOTE_SLOW_DISK || e->note == NOTE_SLOW_LINK)
+		return e->value / 1000;
+	if (e->note == NOTE_DISK_STALLED || e->note == NOTE_DISK_RESUMED)
+		return e->value / 1000000;
+	return e->value;
+}
+
 const char *cluster_note_text(const struct membership_state *state, const struct control_event *e,
 			      char *out, size_t bytes)
 {
-	bool is_ns = e->note == NOTE_SLOW_DISK || e->note == NOTE_SLOW_LINK;
-	unsigned long long value = is_ns ? e->value / 1000 : e->value;
+	unsigned long long value = shown_value(e);
 	char node[NODE_TEXT_BYTES];
 
 	cluster_node_text(state, e->node, node);

@@ -109,6 +109,23 @@ static const char *timers_of(const char *text)
 	return config_timers_name(&config);
 }
 
+static void disks_have_their_own_threshold(void **state)
+{
+	(void)state;
+	timers_of(PINNED);
+	assert_int_equal(config_timers_stall_us(&config), 30000);
+	timers_of(NODE);
+	assert_int_equal(config_timers_stall_us(&config), 150000);
+	timers_of(NODE "[timers]\nslow_floor_us = 400000\n");
+	assert_int_equal(config_timers_stall_us(&config), 400000);
+	timers_of(NODE "[timers]\nheartbeat_us = 30000\n");
+	assert_int_equal(config_timers_stall_us(&config), 180000);
+	timers_of(PINNED "[timers]\ndetect_us = 200000\n");
+	assert_int_equal(config_timers_stall_us(&config), 150000);
+	timers_of(NODE "[timers]\nslow_ms = 2000\n");
+	assert_int_equal(config_timers_stall_us(&config), 0);
+}
+
 static void shared_machines_get_longer_timers(void **state)
 {
 	(void)state;
@@ -235,6 +252,7 @@ int main(void)
 		cmocka_unit_test_setup_teardown(an_ancestor_limits_a_v2_group, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(a_container_sees_its_v1_group_at_the_top, set_up,
 						tear_down),
+		cmocka_unit_test_setup_teardown(disks_have_their_own_threshold, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(shared_machines_get_longer_timers, set_up,
 						tear_down),
 	};

@@ -181,6 +181,25 @@ static void installed(struct rig *r, uint8_t node)
 		n->joined_ns = r->now_ns + JOIN_NS;
 }
 
+static void start_write(const struct rig *r, struct rig_node *n)
+{
+	if (n->durable_due_ns != UINT64_MAX)
+		return;
+	n->pending_ns = r->now_ns;
+	n->durable_due_ns = max_u64(r->now_ns, n->stalled_ns) + n->disk_ns;
+}
+
+void rig_stall_disk(struct rig *r, uint8_t node, uint64_t ns, bool is_busy)
+{
+	struct rig_node *n = &r->node[node];
+
+	n->stalled_ns = r->now_ns + ns;
+	if (n->durable_due_ns != UINT64_MAX)
+		n->durable_due_ns = max_u64(n->durable_due_ns, n->stalled_ns);
+	if (is_busy)
+		start_write(r, n);
+}
+
 static void execute(struct rig *r, uint8_t node, const struct membership_actions *actions)
 {
 	struct rig_node *n = &r->node[node];
@@ -196,8 +215,7 @@ static void execute(struct rig *r, uint8_t node, const struct membership_actions
 			break;
 		case MEMBERSHIP_ACTION_PERSIST:
 			keep(n, a);
-			if (n->durable_due_ns == UINT64_MAX)
-				n->durable_due_ns = r->now_ns + n->disk_ns;
+			start_write(r, n);
 			break;
 		case MEMBERSHIP_ACTION_INSTALL:
 			installed(r, node);
@@ -480,6 +498,9 @@ static void give_health(struct rig *r, uint8_t node)
 			h.wrote = n->record[i].incarnation;
 	}
 
+	if (n->durable_due_ns != UINT64_MAX)
+		h.disk_wait_us = (uint32_t)((r->now_ns - n->pending_ns) / 1000);
+	n->health_wait_us = h.disk_wait_us;
 	h.began = h.mark; /* only the first one counts */
 	n->health_ns = r->now_ns + r->config.heartbeat_ns;
 	step(r, node, &ev);

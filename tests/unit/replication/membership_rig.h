@@ -46,6 +46,9 @@ struct rig_node {
 	uint64_t restart_ns;   /* 0: does not */
 	uint64_t paused_ns;    /* stopped until then */
 	uint64_t disk_ns;      /* its latency */
+	uint64_t stalled_ns;   /* its disk completes nothing until then */
+	uint64_t pending_ns;   /* when its oldest write in flight started; 0: there is none */
+	uint32_t health_wait_us; /* the last membership_health.disk_wait_us */
 	uint64_t wrote_ns;     /* its last write; 0: it writes all the time */
 	uint64_t joined_ns;    /* when it will have copied everything */
 	uint64_t own_lease_ns; /* its timer; 0: as configured for all */
@@ -137,6 +140,8 @@ struct rig_copy rig_copy(const struct rig *r, uint8_t node);
 void rig_put_back(struct rig *r, uint8_t node, struct rig_copy copy, bool reboot);
 void rig_clone(struct rig *r, uint8_t place, uint8_t node, struct rig_copy copy);
 void rig_pause(struct rig *r, uint8_t node, uint64_t ns);
+/* With `is_busy`, a write of the data path is in flight throughout the stall. */
+void rig_stall_disk(struct rig *r, uint8_t node, uint64_t ns, bool is_busy);
 void rig_cut(struct rig *r, uint8_t a, uint8_t b, bool is_cut);
 void rig_isolate(struct rig *r, uint8_t node, bool is_cut);
 

@@ -184,9 +184,53 @@ static void witness_gets_no_write_that_lacks_a_quorum(void **state)
 	rig_end();
 }
 
+/* Node 0 is the anchor, and node 1 leads. */
+static void start_with_anchor(void)
+{
+	start_with_relay(3, true);
+	for (uint8_t n = 0; n < 3; n++)
+		raft_set_anchors(rig.node[n].raft, raft_bit(0));
+	assert_int_not_equal(rig_propose(1, "on both"), 0);
+	rig_run(ELECTION);
+}
+
+static void leader_makes_way_for_the_anchor(void **state)
+{
+	uint64_t index;
+
+	(void)state;
+	start_with_anchor();
+	rig_cut(0, 1);
+	index = rig_propose(1, "would keep node 0 from leading");
+	rig_run(2 * ELECTION);
+	assert_true(raft_last(rig.node[2].raft) < index);
+	rig_run(5 * ELECTION);
+	assert_int_equal(rig_leader(), 0);
+	assert_true(raft_ready(rig.node[0].raft));
+	rig_end();
+}
+
+/* The anchor never wins, here because it is down although the hint still names it. */
+static void leader_serves_if_the_anchor_cannot(void **state)
+{
+	uint32_t term;
+
+	(void)state;
+	start_with_anchor();
+	rig_crash(0);
+	rig_run(30 * ELECTION);
+	assert_true(raft_ready(rig.node[1].raft));
+	term = raft_term(rig.node[1].raft);
+	rig_run(30 * ELECTION);
+	assert_int_equal(raft_term(rig.node[1].raft), term);
+	rig_end();
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(leader_makes_way_for_the_anchor),
+		cmocka_unit_test(leader_serves_if_the_anchor_cannot),
 		cmocka_unit_test(learner_relays_a_snapshot),
 		cmocka_unit_test(witness_gets_no_write_that_lacks_a_quorum),
 		cmocka_unit_test(witness_relays_across_seals),
