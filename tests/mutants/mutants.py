@@ -13,7 +13,8 @@ of cairn-model, or of cairn-sequencer-model if NAME starts with seq_ or group_, 
 violated. Rigs of the Raft core alone: raft_fuzz (seeds, until one is violated), raft_reorder (the
 same with --reorder) and raft_script (like replay, in tests/raft). Any other rig: the unit test of
 that name, until one of its cases fails. The rig named traces replays the mutant's file in
-tests/sim/traces. Rig gateway: seeds of cairn-gateway-sim, until one fails.
+tests/sim/traces. Rig gateway: seeds of cairn-gateway-sim, until one fails. Rig pauses_WORD_WORD...:
+the scenario of cairn-sim --pauses whose name has those words.
 
 Prints one line per mutant, and fails when one survives, when a script does not fail on a mutant it
 names, when a rig fails without any mutant (then a kill would prove nothing), or when an entry does
@@ -34,6 +35,7 @@ import apply
 
 # Small enough that one run ends well within the timeout, also on a busy machine.
 SEEDS_PER_RUN = 16
+PAUSE_SEEDS = 8
 TIMEOUT_SECS = 300
 MODEL_HEALTHY_SECS, MODEL_SECS = 5, 60
 # Rigs that run scripts, the folder of these below tests, the program.
@@ -89,7 +91,8 @@ def unbuilt(table):
     """Describes each unit test and each patched source in mgmt that the mutant build omits."""
     build = apply.read(os.path.join(apply.HERE, 'meson.build'))
     others = {*SCRIPTS, 'raft_fuzz', 'raft_reorder', 'traces', 'gateway'}
-    rigs = {rig for _, _, rig, _ in table if not rig.startswith(('sim_', 'model_'))} - others
+    prefixes = ('sim_', 'model_', 'pauses_')
+    rigs = {rig for _, _, rig, _ in table if not rig.startswith(prefixes)} - others
     paths = {place.path for entry in apply.all_entries() for place in entry.places
              if re.fullmatch(r'mgmt/(?!cairnutil/).*\.c', place.path)}
     return [f'{name} is not in the mutant build; add it to tests/mutants/meson.build'
@@ -175,7 +178,18 @@ class Rigs:
             return self.sim(rig[len('sim_'):], mutant)
         if rig.startswith('model_'):
             return self.model(rig[len('model_'):], mutant)
+        if rig.startswith('pauses_'):
+            return self.pauses(rig[len('pauses_'):], mutant)
         return self.unit(rig, mutant)
+
+    def pauses(self, scenario, mutant):
+        done = run([self.program('cairn-sim-mutants'), '--mutant', str(mutant), '--pauses',
+                    str(PAUSE_SEEDS), '--scenario', scenario.replace('_', ' ')], mutant)
+        if found := re.search(r'(.*): (.*); NOT KEPT', done.stdout):
+            return found[1], found[2]
+        if done.returncode != 0:
+            raise Wrong(f'{scenario}, mutant {mutant}: {done.stdout} {done.stderr}')
+        return None
 
     def trace(self, mutant):
         for path in glob.glob(f'{apply.ROOT}/tests/sim/traces/mutant-{mutant or "*"}-*.trace'):

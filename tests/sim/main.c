@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "tests/sim/report.h"
+#include "tests/sim/sim_pauses.h"
 #include "tests/sim/sim_shrink.h"
 
 #define SEED_CPU_MAX_S 1800 /* a seed that takes longer is in an endless loop */
@@ -252,6 +253,19 @@ static int measure_failover(const struct options *o)
 											       : 1;
 }
 
+static int measure_pauses(const struct options *o)
+{
+	struct sim *s = sim_create();
+	bool passed;
+
+	must(s != NULL);
+	s->trace = o->trace || o->events ? stdout : NULL;
+	s->trace_all = o->trace;
+	passed = sim_pauses_run(s, o->from, (uint32_t)o->count, o->scenario);
+	sim_destroy(s);
+	return passed ? 0 : 1;
+}
+
 static int print_plans(const struct options *o)
 {
 	struct plan plan;
@@ -279,6 +293,8 @@ int main(int argc, char **argv)
 		return print_plans(&o);
 	if (o.failover)
 		return measure_failover(&o);
+	if (o.pauses)
+		return measure_pauses(&o);
 	board = mmap(NULL, sizeof(*board), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1,
 		     0);
 	if (board == MAP_FAILED) {

@@ -28,6 +28,7 @@ sim_rig_sources = files(
   'sim_durability.c',
   'sim_edits.c',
   'sim_failover.c',
+  'sim_pauses.c',
   'sim_fault.c',
   'sim_cuts.c',
   'sim_feed.c',
@@ -260,11 +261,14 @@ if sim_long
     'busy': [['--profile', 'busy', '--seeds', '200'], 600],
     'disasters': [['--disaster', '--seeds', '1000', '--from', '1001'], 900],
     'failover': [['--failover', '200', '--nodes', '3'], 2700],
+    'pauses': [['--pauses', '20'], 1800],
   }
   foreach name, how : sims
     test('sim_' + name, cairn_sim, args: how[0], suite: ['sim', 'long'], timeout: how[1],
       is_parallel: false)
   endforeach
+  test('sim_pauses_short', cairn_sim, args: ['--pauses', '1', '--scenario', 'dedicated'],
+    suite: 'sim', timeout: 300)
   test('sim_failover_short', cairn_sim, args: ['--failover', '1', '--nodes', '3'], suite: 'sim',
     timeout: 300)
 endif

@@ -17,10 +17,13 @@
 int mutant_active;
 #endif
 
+enum { OPTION_PAUSES = 256, OPTION_SCENARIO };
+
 static const char usage_text[] =
 	"usage: cairn-sim [--seeds N | --for TIME] [--from S] [OPTION]...\n"
 	"       cairn-sim --seed S | --replay FILE [OPTION]...\n"
 	"       cairn-sim --failover N [--from S] [--nodes 3|5] [--engine NAME]\n"
+	"       cairn-sim --pauses N [--from S] [--scenario TEXT]\n"
 	"\n"
 	"Simulate a cluster in virtual time, inject faults and check invariants.\n"
 	"\n"
@@ -38,6 +41,8 @@ static const char usage_text[] =
 	"  --engine NAME       use hermes or raft (default: chosen by the seed)\n"
 	"  --disaster          end each seed with a total outage and lost disks\n"
 	"  --failover N        measure failover time, with N seeds for each fault\n"
+	"  --pauses N          run N seeds of each scenario with stalled disks or broken links\n"
+	"  --scenario TEXT     only those whose name contains TEXT; \"hiccups\" runs only then\n"
 	"  --no-durability     skip the DURABILITY check, to see what a loss leads to\n"
 	"  --check-replay      record each seed, and require an identical replay\n"
 	"  --jobs N            use N processes (default: one for each CPU)\n"
@@ -175,6 +180,11 @@ static bool parse_selection(struct options *o, struct given *given, int code, co
 	} else if (code == 'F') {
 		o->count = number(name, optarg, 1, 1000000);
 		o->failover = true;
+	} else if (code == OPTION_PAUSES) {
+		o->count = number(name, optarg, 1, 1000000);
+		o->pauses = true;
+	} else if (code == OPTION_SCENARIO) {
+		o->scenario = optarg;
 	} else if (code == 'D') {
 		o->disaster = true;
 	} else if (code == 'r') {
@@ -259,6 +269,8 @@ static const struct option longs[] = {
 	{ "output", required_argument, NULL, 'O' },
 	{ "replay", required_argument, NULL, 'r' },
 	{ "failover", required_argument, NULL, 'F' },
+	{ "pauses", required_argument, NULL, OPTION_PAUSES },
+	{ "scenario", required_argument, NULL, OPTION_SCENARIO },
 	{ "disaster", no_argument, NULL, 'D' },
 #ifdef CAIRN_MUTANTS
 	{ "mutant", required_argument, NULL, 'm' },
@@ -297,9 +309,9 @@ static void limit_by_time(struct options *o, const struct given *given)
 {
 	uint32_t random;
 
-	if (o->one || o->failover || given->seeds) {
-		fputs("cairn-sim: --for cannot be used with --seeds, --seed, --replay or "
-		      "--failover\n",
+	if (o->one || o->failover || o->pauses || given->seeds) {
+		fputs("cairn-sim: --for cannot be used with --seeds, --seed, --replay, "
+		      "--pauses or --failover\n",
 		      stderr);
 		exit(2);
 	}
@@ -324,7 +336,7 @@ void options_parse(int argc, char **argv, struct options *o)
 	while ((code = getopt_long(argc, argv, "", longs, &which)) != -1)
 		if (!parse_selection(o, &given, code, longs[which].name))
 			parse_other(o, code, longs[which].name);
-	if (optind != argc || (!o->one && (o->trace || o->events || o->history))) {
+	if (optind != argc || (!o->one && !o->pauses && (o->trace || o->events || o->history))) {
 		usage(stderr);
 		exit(2);
 	}

@@ -14,6 +14,8 @@ struct options {
 	uint32_t jobs;
 	struct plan_choice choice;
 	bool trace, events, digest_only, one, shrink, keep_going, no_audits, failover, disaster;
+	bool pauses;
+	const char *scenario;
 	bool check_replay, plans;
 	const char *history, *replay, *output;
 };

@@ -54,7 +54,7 @@ struct plan_service {
 	uint8_t copies_min;
 	bool confirmed; /* reads rest on a majority's word, not on clocks */
 	uint64_t heartbeat_ns, election_ns, lease_ns, detect_ns, recover_ns, holddown_ns, slow_ns;
-	uint64_t slow_floor_ns, idle_ns;
+	uint64_t slow_floor_ns, stall_ns, idle_ns;
 	uint64_t spawn_ns; /* a process that must restart is back after this */
 	uint32_t slow_factor;
 	uint32_t entries_max;	  /* engine raft: of a shard's log, in memory */

@@ -118,6 +118,7 @@ static void slow_polls(struct plan *p, uint64_t gap_ns)
 	v->recover_ns *= times;
 	v->holddown_ns *= times;
 	v->slow_ns *= times;
+	v->stall_ns *= times;
 	v->slow_floor_ns += 5 * gap_ns;
 }
 

@@ -476,6 +476,17 @@ static void slow_nodes_down(struct plan *p, struct rng *r)
 	}
 }
 
+/* As in production, the threshold is several heartbeats, and below slow_ns. */
+static void stall_disks(struct plan *p, struct rng *r)
+{
+	struct plan_service *v = &p->service;
+
+	v->stall_ns = v->election_ns * PICK(r, 2, 3) / 2;
+	v->slow_factor = PICK32(r, 3, 20);
+	v->slow_node = recurring(p, r, 2, 6);
+	v->slow_node.length_ns = v->election_ns * PICK(r, 2, 5, 10);
+}
+
 static void give_commands(struct plan *p, struct rng *r)
 {
 	p->service.command = recurring(p, r, 3, 12);
@@ -698,6 +709,8 @@ const struct plan_switch plan_switches[] = {
 	{ "ioerror", 15, SWITCH_FAULT, fail_writes, BY(disk_errors), "disk writes that fail" },
 	{ "slow", 20, SWITCH_FAULT | SWITCH_SERVICE, slow_nodes_down, BY(slow_nodes),
 	  "nodes with a slow disk or slow links" },
+	{ "stall", 20, SWITCH_FAULT | SWITCH_SERVICE, stall_disks, BY(disk_stalls),
+	  "disks that complete nothing for a while" },
 	{ "commands", 45, SWITCH_FAULT | SWITCH_SERVICE, give_commands, BY(commands),
 	  "random membership commands" },
 	{ "move", 12, SWITCH_FAULT | SWITCH_SERVICE, move_addresses, BY(moves),

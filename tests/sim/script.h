@@ -37,6 +37,7 @@
 	X(demote)     /* node */                                                                   \
 	X(command)    /* node: asked; other: verb, more: of which node; n: value, flags */         \
 	X(slow_disk)  /* node; n: factor; length */                                                \
+	X(stall_disk) /* node; length */                                                           \
 	X(old_copy)   /* node; length: the disks of now are put back then; more: 1: reboot */      \
 	X(disk_loss)  /* node, which must be down */                                               \
 	X(bit_flip)   /* node; other: worker; n: in its n-th last write; arg: which bit */         \

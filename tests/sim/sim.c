@@ -664,6 +664,7 @@ static void add_totals(const struct sim *s, struct sim_totals *t)
 	sim_overlaps_add(&t->overlaps, &s->overlaps);
 	t->unchanged += !sim_view_changed(s);
 	t->slow_nodes += s->injected[SCRIPT_slow_disk];
+	t->disk_stalls += s->injected[SCRIPT_stall_disk];
 	t->elections += sim_raft_elections(s->rafts);
 	t->scans += s->scan.count;
 	t->scanned += s->scan.sure;

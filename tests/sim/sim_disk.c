@@ -46,7 +46,7 @@ struct blockdev {
 	int fail_error;
 	uint64_t lose_at, misdirect_at, misdirect_word; /* likewise */
 	uint64_t unreadable; /* no block at this offset can be read until it is written; 0: none */
-	uint64_t slow_until_ns;
+	uint64_t slow_until_ns, stalled_until_ns;
 	uint32_t slow_factor;
 	uint32_t armed;
 	bool armed_after;
@@ -169,6 +169,13 @@ void sim_disk_slow(struct blockdev *dev, uint32_t factor, uint64_t until_ns)
 {
 	dev->slow_factor = factor;
 	dev->slow_until_ns = until_ns;
+}
+
+void sim_disk_stall(struct blockdev *dev, uint64_t until_ns)
+{
+	dev->stalled_until_ns = max_u64(dev->stalled_until_ns, until_ns);
+	for (uint32_t i = 0; i < dev->running_count; i++)
+		dev->running[i].done_ns = max_u64(dev->running[i].done_ns, until_ns);
 }
 
 static void touch(struct blockdev *dev, uint64_t end)
@@ -470,7 +477,7 @@ static struct sim_transfer *start(struct blockdev *dev, uint64_t token, uint32_t
 	must(bytes > 0 && bytes <= BLOCKDEV_TRANSFER_MAX && bytes % BLOCK_BYTES == 0);
 	must(offset % BLOCK_BYTES == 0 && offset <= dev->bytes && bytes <= dev->bytes - offset);
 	*t = (struct sim_transfer) { .token = token, .bytes = bytes, .offset = offset };
-	t->done_ns = dev->now_ns + latency_ns(dev);
+	t->done_ns = max_u64(dev->now_ns, dev->stalled_until_ns) + latency_ns(dev);
 	if (dev->options.in_order)
 		t->done_ns = max_u64(t->done_ns, dev->last_done_ns);
 	dev->last_done_ns = t->done_ns;

@@ -48,6 +48,9 @@ void sim_disk_crash_by(struct blockdev *dev, uint64_t word);
 /* sim_disk_slow: what is submitted until then takes so many times as long. */
 void sim_disk_slow(struct blockdev *dev, uint32_t factor, uint64_t until_ns);
 
+/* Delays every transfer that is running, or is submitted before then, until that time. */
+void sim_disk_stall(struct blockdev *dev, uint64_t until_ns);
+
 /* sim_disk_fail_write: the n-th write from now (1: the next) fails with error (< 0), torn. */
 void sim_disk_fail_write(struct blockdev *dev, uint64_t n, int error);
 

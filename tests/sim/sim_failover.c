@@ -138,6 +138,8 @@ void sim_failover_plan(struct sim *s)
 
 	p->safety_ns = s->failover->at_ns + s->failover->window_ns;
 	p->think_ns = p->safety_ns * p->clients * p->slots / p->ops;
+	if (s->failover->adapt_plan)
+		s->failover->adapt_plan(s);
 	if (s->failover->kind != FAILOVER_ROUTED)
 		return;
 	p->routes = true;
@@ -153,6 +155,13 @@ void sim_failover_turn(struct sim *s)
 	if (f->done && f->end_ns <= s->now_ns && s->phase != PHASE_DONE) {
 		s->abandoned = true; /* nobody comes back; what came before is checked */
 		s->phase = PHASE_DONE;
+		return;
+	}
+	if (f->inject) {
+		if ((f->done ? f->pause_ns : f->at_ns) <= s->now_ns) {
+			f->inject(s);
+			f->done = true;
+		}
 		return;
 	}
 	if (f->pause_ns <= s->now_ns && f->done) {

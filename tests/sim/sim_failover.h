@@ -36,6 +36,9 @@ struct sim_failover {
 	uint64_t at_ns, window_ns; /* the fault; what begins so long after it counts */
 	uint64_t end_ns;	   /* the run is over */
 	uint64_t pause_ns;	   /* FAILOVER_LATE: the next one; SIM_NEVER */
+	/* If set, these replace `kind`. inject is called at at_ns, and again at each pause_ns. */
+	void (*adapt_plan)(struct sim *s);
+	void (*inject)(struct sim *s);
 	bool done;
 	uint8_t victim;
 	bool led[SHARDS_MAX]; /* engine raft: the victim led that shard */

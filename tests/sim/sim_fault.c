@@ -357,6 +357,12 @@ static void inject_slow_disk(struct sim *s, const struct script_event *e)
 		sim_disk_slow(s->node[e->node].worker[w].disk, e->n, s->now_ns + e->length_ns);
 }
 
+static void inject_stall(struct sim *s, const struct script_event *e)
+{
+	for (uint16_t w = 0; w < sim_workers(s, e->node); w++)
+		sim_disk_stall(s->node[e->node].worker[w].disk, s->now_ns + e->length_ns);
+}
+
 /* Note how the event limits what the checks may expect. */
 static void note_effects(struct sim *s, const struct script_event *e)
 {
@@ -398,6 +404,8 @@ static void inject(struct sim *s, const struct script_event *e)
 		sim_copy_take(s, e);
 	else if (e->kind == SCRIPT_slow_disk)
 		inject_slow_disk(s, e);
+	else if (e->kind == SCRIPT_stall_disk)
+		inject_stall(s, e);
 	else if (e->kind == SCRIPT_availability)
 		sim_availability_start(s, (uint8_t)e->arg);
 	else if (e->kind == SCRIPT_disk_loss || e->kind == SCRIPT_bit_flip ||
@@ -680,12 +688,14 @@ static void draw_slow_node(struct sim *s)
 	struct script_event e = { .kind = SCRIPT_slow_disk, .node = victim(s), .n = 100 };
 
 	e.length_ns = length_of(s, &s->plan.service.slow_node);
-	if (rng_chance(r, 500000)) {
+	if (s->plan.service.stall_ns != 0 && rng_chance(r, 700000)) {
+		e.kind = SCRIPT_stall_disk;
+	} else if (rng_chance(r, 500000)) {
 		e.kind = SCRIPT_slow;
 		e.n = (uint32_t)(100 * (s->plan.net.delay_min_ns + s->plan.net.delay_jitter_ns));
 		e.arg = both_ways(shape_bits(s, 0, e.node, 0));
 	}
-	if (e.kind == SCRIPT_slow_disk || e.arg != 0)
+	if (e.kind != SCRIPT_slow || e.arg != 0)
 		sim_fault_happen(s, e);
 }
 

@@ -172,6 +172,7 @@ static void service_config(const struct sim *s, uint8_t node, struct worker_conf
 		.holddown_ns = p->holddown_ns,
 		.slow_ns = p->slow_ns,
 		.slow_floor_ns = p->slow_floor_ns,
+		.stall_ns = p->stall_ns,
 		.slow_factor = p->slow_factor,
 		.drift_ppm = (uint16_t)s->plan.drift_ppm,
 		.disk_id = s->service.node[node].disk_id,

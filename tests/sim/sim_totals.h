@@ -16,7 +16,8 @@
 	X(step_crashes) X(torn_writes) X(disk_errors) X(lost_writes) X(misdirected) X(rotted)      \
 	X(refused_starts) X(careless) X(exclusions) X(demotions) X(recoveries) X(evictions)        \
 	X(commands) X(slow_nodes) X(replacements) X(new_witnesses) X(down_notices) X(goodbyes)     \
-	X(moves) X(abandoned) X(old_copies) X(attacks) X(key_changes) X(queued) X(tail_dropped)
+	X(moves) X(abandoned) X(old_copies) X(attacks) X(key_changes) X(queued) X(tail_dropped)    \
+	X(disk_stalls)
 /* clang-format on */
 
 /* Every member, also of the nested structures, is a 64-bit counter. */
