@@ -25,6 +25,11 @@ if not meson.is_cross_build() and get_option('b_sanitize') == 'none'
       env: name == 'kill' ? tolerant_env : [],
       depends: cluster_programs)
   endforeach
+  # The limit allows for a busy machine. `./quickstart pauses` measures the pause.
+  test('cluster_stalled_disks', python,
+    args: [files('pauses.py'), meson.project_build_root(), '--systems', 'hermes,raft', '--rounds',
+      '1', '--faults', 'all-disks,stall', '--gap-max-ms', '1000'],
+    suite: ['smoke', 'cluster'], is_parallel: false, timeout: 400, depends: cluster_programs)
   # The udp: device. Its nodes run without capabilities, in namespaces behind a router.
   udp_tests = {
     'job': [bash, files('../smoke/quickstart_job.sh'), 'routed'],
