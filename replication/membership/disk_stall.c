@@ -68,15 +68,17 @@ void disk_stall_on_health(struct membership *m)
 	uint64_t interval_max_ns = SAMPLE_HEARTBEATS * m->config.heartbeat_ns + m->cadence.delay_ns;
 	uint64_t running_ns = min_u64(m->now_ns - d->sampled_ns, interval_max_ns);
 	uint64_t before_ns = d->waited_ns;
-	bool was_stalled = disk_stall_is_local(m);
 
 	/* A paused process cannot collect completions, so its pause says nothing about the disk. */
 	d->waited_ns = min_u64(m->health.disk_wait_us * 1000ull, d->waited_ns + running_ns);
 	d->sampled_ns = m->now_ns;
 	if (d->waited_ns >= slow_write_ns(m))
 		d->slow_ns = m->now_ns;
-	if (was_stalled && !disk_stall_is_local(m))
+	/* A disk that is always slow, like its peers, would otherwise flood the event log. */
+	if (d->was_stalled && !disk_stall_is_local(m)) {
 		membership_note(m, NOTE_DISK_RESUMED, m->config.node, before_ns);
+		d->was_stalled = false;
+	}
 }
 
 /* Returns for how long the peer has been waiting while this node's own disk was fast. */
@@ -152,4 +154,6 @@ void disk_stall_look(struct membership *m)
 	for (uint8_t n = 0; n < NODES_MAX; n++)
 		if (is_stalled(m, n))
 			d->stalled |= membership_bit(n);
+	if (membership_has(d->stalled, m->config.node))
+		d->was_stalled = true;
 }

@@ -21,6 +21,7 @@ struct disk_stall {
 	uint64_t test_seq[NODES_MAX]; /* the test write for that node's current wait, or 0 */
 	uint8_t confirmed;	      /* bitmap of the stalls that this node confirms */
 	uint8_t stalled;	      /* membership_stalled_disks */
+	bool was_stalled;	      /* this node was among them during its current wait */
 };
 
 /* Returns the bitmap of the nodes whose disks are stalled. */

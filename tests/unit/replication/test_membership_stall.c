@@ -46,6 +46,8 @@ static void expect_no_eviction(struct rig *r)
 {
 	rig_run(r, SECOND);
 	assert_int_equal(evictions(r), 0);
+	for (uint8_t n = 0; n < RIG_NODES; n++)
+		assert_int_equal(r->node[n].notes[NOTE_DISK_RESUMED], 0);
 	rig_destroy(r);
 }
 
@@ -151,8 +153,6 @@ static void paused_process_is_no_stall(void **state)
 	rig_pause(r, node, 150 * RIG_MS);
 	rig_run(r, 150 * RIG_MS + 4 * RIG_MS);
 	assert_in_range(r->node[node].health_wait_us * 1000ull, 150 * RIG_MS, SECOND);
-	rig_run(r, SECOND);
-	assert_int_equal(r->node[node].notes[NOTE_DISK_RESUMED], 0);
 	expect_no_eviction(r);
 }
 
