@@ -27,7 +27,7 @@ declare -A dependencies=(
 	[backups]="age rclone openssl"
 	[browser]="chromium fonts-dejavu-core=-"
 	[redis]="haproxy ca-certificates=- tcl=tclsh openssl xz-utils=xz python3-asgiref=asgiref.py
-		python3-sqlparse=sqlparse.py php-cli=php php-redis=- php-mbstring=- nutcracker"
+		python3-sqlparse=sqlparse.py php-cli=php php-redis=- php-mbstring=- nutcracker ruby"
 	[queues]="ruby"
 	[cost]="valgrind"
 	[guest]="qemu-system-x86=qemu-system-x86_64 ovmf=- busybox-static=busybox cpio xz-utils=xz

@@ -28,13 +28,13 @@ VALUES = [b"", b"1", b"-5", b"9223372036854775807", b"abc", b"1.5", b"\xff\xfeRe
           b"v" * 840, b"w" * 900]
 
 
-def draw(rng, form):
+def draw(rng, form, keys=KEYS):
     if "[ab]" not in form:
         while "[" in form:
             before, rest = form.split("[", 1)
             inner, after = rest.split("]", 1)
             form = before + rng.choice(["", *inner.split("|")]) + after
-    word = {"K": lambda: rng.choice(KEYS), "V": lambda: rng.choice(VALUES),
+    word = {"K": lambda: rng.choice(keys), "V": lambda: rng.choice(VALUES),
             "F": lambda: rng.choice("fgh"), "N": lambda: rng.randint(-9, 12),
             "T": lambda: 90000, "T000": lambda: 90000000}
     words = [rng.choice(w.split("|")) for w in form.split()]
@@ -80,4 +80,5 @@ def test(build, args):
         note(f"{count} commands, the same replies")
 
 
-labs.main(test)
+if __name__ == "__main__":
+    labs.main(test)

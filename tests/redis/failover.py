@@ -3,7 +3,7 @@
 """failover.py BUILD_DIR: the manual's client examples and HAProxy configuration write again within
 5 s after their node is killed, loses power or loses its data network. The test runs in its own
 network and mount namespaces, with a client network that is separate from the data network.
-The argument "cluster" selects only the clients of cluster mode."""
+The argument "cluster" selects only the clients of [redis] cluster_mode."""
 import contextlib
 import os
 import re
@@ -102,11 +102,12 @@ def examples():
 
 
 def cluster_examples():
-    """Each client knows only the node that will fail."""
-    python = CLUSTER_PYTHON % blocks("python", "Cluster mode")[0]
-    return {"redis-py, cluster": [program.DEBIAN_PYTHON, "-c", python],
-            **{f"{name}, cluster": ["node", "-e", CLUSTER_NODE % block] for name, block in zip(
-                ("ioredis", "node-redis"), blocks("js", "Cluster mode"), strict=True)}}
+    """The manual's cluster clients, on the ordinary port. Each knows only the node that fails."""
+    python, *node = (block.replace(":7000", ":6379") for language in ("python", "js")
+                     for block in blocks(language, "Redis Cluster clients"))
+    return {"redis-py, cluster": [program.DEBIAN_PYTHON, "-c", CLUSTER_PYTHON % python],
+            **{f"{name}, cluster": ["node", "-e", CLUSTER_NODE % block]
+               for name, block in zip(("ioredis", "node-redis"), node, strict=True)}}
 
 
 def ip(arguments):
@@ -229,4 +230,5 @@ def test(build, modes):
         await_gateways()
 
 
-labs.main(test)
+if __name__ == "__main__":
+    labs.main(test)

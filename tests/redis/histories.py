@@ -86,12 +86,13 @@ class Load:
         wanted = self.outcomes["OK"] + 500
         until(lambda: self.outcomes["OK"] >= wanted, 120, f"clients are served {what}")
 
-    def check(self, place):
+    def check(self, place, database=0):
         """Stops the clients, reads every key at `place` and checks the histories."""
         self.stops = True
         for thread in self.threads:
             thread.join()
         with Client(place) as client:
+            client.says("OK", "select", database)
             for key in list(self.history):
                 self.ask(client, [(key, ("get",))])
         expect(not self.wrong, f"replies that nobody expects: {self.wrong[:5]}")

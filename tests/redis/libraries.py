@@ -5,7 +5,8 @@ docs/reference/redis-applications.md. Without names, it also runs Django's own c
 a node under the Node.js clients.
 
 A program in applications/ takes a row's name and three addresses, prints the library's version, and
-exits with 0 if the library works. Every row must work on Redis."""
+exits with 0 if the library works. Every row must work on Redis. With REDIS_CLUSTER in its
+environment, it uses the library's cluster client (cluster_clients.py)."""
 import os
 import re
 import subprocess
@@ -24,7 +25,7 @@ NPM_PACKAGES = """ioredis@6.2.0 redis@6.4.0 connect-redis@9.0.0 express-session@
     rate-limiter-flexible@11.7.1 fastify@5.12.10 @fastify/rate-limit@11.3.0 bullmq@6.9.0
     socket.io@4.8.4 @socket.io/redis-adapter@8.3.0""".split()
 DEBIAN_PACKAGES = """python3-redis python3-limits python3-django-redis python3-rq python3-celery
-    php-laravel-framework php-predis""".split()
+    php-laravel-framework php-predis ruby-redis-clustering""".split()
 MANUAL = os.path.join(program.HERE, "..", "..", "docs", "reference", "redis-applications.md")
 SETTINGS = """
 DATABASES = {{"default": {{"ENGINE": "django.db.backends.sqlite3"}}}}
@@ -58,11 +59,14 @@ def rows():
             yield *row, command if text is unsupported else None
 
 
-def run(command, addresses, env):
+def clear(addresses):
     for address in addresses:
         with Client(address) as client:
             client.says("OK", "FLUSHALL")
             client.says("OK", "SCRIPT", "FLUSH")
+
+
+def run(command, addresses, env):
     return subprocess.run([*command, *addresses], cwd=os.path.join(program.HERE, "applications"),
                           env=dict(os.environ, **env), capture_output=True, text=True,
                           errors="replace", timeout=120, check=False)
@@ -81,14 +85,23 @@ def problem_of(on_redis, on_cairn, version, missing):
     return f"fails: {on_cairn.stderr[-2000:]}"
 
 
-def applications(lab, root, modules, names):
+def install(build):
+    """Returns the command for each language, and the environment in which they run."""
+    modules = os.path.join(fetched.npm(build, "node-2", NPM_PACKAGES), "node_modules")
+    root = fetched.unpacked(build, "applications-2", "trixie", DEBIAN_PACKAGES)
     commands = {"Python": [program.DEBIAN_PYTHON, "python.py"], "Node.js": ["node", "node.js"],
-                "PHP": ["php", "-d", f"include_path={root}/usr/share/php", "php.php"]}
-    env = {"PYTHONPATH": f"{root}/usr/lib/python3/dist-packages", "NODE_PATH": modules}
+                "PHP": ["php", "-d", f"include_path={root}/usr/share/php", "php.php"],
+                "Ruby": ["ruby", "ruby.rb"]}
+    return commands, {"PYTHONPATH": f"{root}/usr/lib/python3/dist-packages", "NODE_PATH": modules,
+                      "GEM_PATH": f"{root}/usr/share/rubygems-integration/all:"}
+
+
+def applications(lab, commands, env, names):
     chosen, failed = [row for row in rows() if not names or row[0] in names], []
     expect(len(chosen) >= len(names), f"the manual lacks one of {names}")
     with reference.redis(lab.tmp) as redis:
         for name, language, version, missing in chosen:
+            clear([redis, *lab.description()["redis"]])
             results = [run([*commands[language], name], addresses, env)
                        for addresses in ([redis] * 3, lab.description()["redis"])]
             problem = problem_of(*results, version, missing)
@@ -99,15 +112,15 @@ def applications(lab, root, modules, names):
 
 
 def test(build, names):
-    modules = os.path.join(fetched.npm(build, "node-2", NPM_PACKAGES), "node_modules")
-    root = fetched.unpacked(build, "applications-1", "trixie", DEBIAN_PACKAGES)
+    commands, env = install(build)
     with Lab(build) as lab:
         lab.up_patient("--wal-bytes", "64MiB")
-        applications(lab, root, modules, names)
+        applications(lab, commands, env, names)
         if not names:
-            program.with_death(lab, 0, "node", "with_node.js", NODE_PATH=modules)
+            program.with_death(lab, 0, "node", "with_node.js", NODE_PATH=env["NODE_PATH"])
             lab.serving()
             django(lab, build)
 
 
-labs.main(test)
+if __name__ == "__main__":
+    labs.main(test)

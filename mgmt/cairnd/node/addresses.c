@@ -274,7 +274,7 @@ static void elect(struct addresses *all, const struct api_view *view, struct mon
 
 	all->primary.complains = a && complains(a, view);
 	/* After the settings are removed, one more round withdraws this node. */
-	if (a || config_has_redis_cluster(c) || all->primary.own.flags != 0)
+	if (a || config_has_redis_cluster(c) || primary_has_published(&all->primary))
 		primary_poll(&all->primary, view, monitor,
 			     a ? !a->obstacle : config_has_redis_cluster(c),
 			     is_hidden ? (uint8_t)(1u << a->announcer) : 0);

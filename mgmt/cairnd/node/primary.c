@@ -117,7 +117,7 @@ static void add_relayed(const struct primary *p, const struct monitor *monitor,
 	}
 }
 
-/* Call after read_peers() and before add_relayed(). */
+/* Call between read_peers() and add_relayed(). */
 static struct gateway_extra describe_extra(const struct config *c,
 					   const struct gateway_table *table)
 {
@@ -126,6 +126,9 @@ static struct gateway_extra describe_extra(const struct config *c,
 				       .masters = (uint8_t)c->redis_cluster_masters,
 				       .database = (uint8_t)c->redis_cluster_database };
 
+	/* Without these settings the rounds end, so nothing would correct the report. */
+	if (c->redis_address == 0 && !config_has_redis_cluster(c))
+		return extra;
 	for (uint8_t n = 0; n < NODES_MAX; n++) {
 		extra.ready |= (uint8_t)(!!(table->node[n].flags & GATEWAY_READY) << n);
 		extra.primaries |= (uint8_t)(!!(table->node[n].flags & GATEWAY_PRIMARY) << n);
@@ -137,6 +140,13 @@ static bool has_same_entries(const struct gateway_table *a, const struct gateway
 {
 	return memcmp(a->node, b->node, sizeof(a->node)) == 0 &&
 	       memcmp(a->extra, b->extra, sizeof(a->extra)) == 0;
+}
+
+bool primary_has_published(const struct primary *p)
+{
+	const struct gateway_extra *extra = &p->table.extra[p->table.own];
+
+	return p->own.flags != 0 || extra->ready != 0 || extra->primaries != 0;
 }
 
 void primary_poll(struct primary *p, const struct api_view *view, struct monitor *monitor,

@@ -31,6 +31,9 @@ struct primary_round {
 /* Returns whether this node is the primary after the round. */
 bool primary_decide(bool is_elected, const struct primary_round *round);
 
+/* Returns true if the peers rely on the last round, so that another must follow or withdraw it. */
+bool primary_has_published(const struct primary *p);
+
 /*
  * Runs a round and publishes its result. `can_hold` is false if the node could not use the address.
  * `hidden` has the nodes that announce the address although they are not in p->live.

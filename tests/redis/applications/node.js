@@ -2,14 +2,17 @@
 // Node.js applications. libraries.py describes the arguments.
 "use strict";
 const assert = require("assert/strict");
-const { once } = require("events");
 const { setTimeout: sleep } = require("timers/promises");
 const { promisify } = require("util");
 const Redis = require("ioredis");
-const { createClient, WatchError } = require("redis");
+const { createClient, createCluster, WatchError } = require("redis");
 
 const LONG_MS = 600000;
 const URLS = process.argv.slice(3).map((address) => `redis://${address}`);
+const IS_CLUSTER = "REDIS_CLUSTER" in process.env;
+
+const openIoredis = (url) => IS_CLUSTER ? new Redis.Cluster([url], { shardedSubscribers: true }) : new Redis(url);
+const openNodeRedis = (url) => (IS_CLUSTER ? createCluster({ rootNodes: [{ url }] }) : createClient({ url })).connect();
 
 async function ioredis({ io }) {
 	const pipe = io.pipeline();
@@ -21,12 +24,14 @@ async function ioredis({ io }) {
 }
 
 async function nodeRedis({ io, node }) {
-	assert.deepEqual(await Promise.all([node.incr("n"), node.get("n"), node.get("none")]), [1, "1", null]);
-	assert.deepEqual(await node.multi().set("a", "2").mGet(["a", "n"]).exec(), ["OK", ["2", "1"]]);
-	await node.watch(["a", "h"]);
-	await io.hset("h", { a: 1 });
-	await assert.rejects(node.multi().del("h").exec(), WatchError);
-	assert.deepEqual({ ...(await node.hGetAll("h")) }, { a: "1" });
+	const [a, h, n] = ["{t}a", "{t}h", "{t}n"];
+	assert.deepEqual(await Promise.all([node.incr(n), node.get(n), node.get("none")]), [1, "1", null]);
+	assert.deepEqual(await node.multi().set(a, "2").mGet([a, n]).exec(), ["OK", ["2", "1"]]);
+	const watcher = IS_CLUSTER ? await node.nodeClient(node.slots[await io.cluster("keyslot", h)].master) : node;
+	await watcher.watch([a, h]);
+	await io.hset(h, { a: 1 });
+	await assert.rejects(watcher.multi().del(h).exec(), WatchError);
+	assert.deepEqual({ ...(await node.hGetAll(h)) }, { a: "1" });
 }
 
 async function sessions({ node }) {
@@ -48,18 +53,18 @@ async function sessions({ node }) {
 
 async function redlock4({ io, library }) {
 	const redlock = new library([io], { retryCount: 0 });
-	const lock = await redlock.lock(["l1", "l2"], LONG_MS);
-	await assert.rejects(redlock.lock(["l0", "l2"], LONG_MS));
+	const lock = await redlock.lock(["{l}1", "{l}2"], LONG_MS);
+	await assert.rejects(redlock.lock(["{l}0", "{l}2"], LONG_MS));
 	await (await lock.extend(LONG_MS)).unlock();
-	assert.equal(await io.exists("l0", "l1", "l2"), 0);
+	assert.equal(await io.exists("{l}0", "{l}1", "{l}2"), 0);
 }
 
 async function redlock5({ io, library }) {
 	const redlock = new library.default([io], { retryCount: 0 });
-	const lock = await redlock.acquire(["l1", "l2"], LONG_MS);
-	await assert.rejects(redlock.acquire(["l0", "l2"], LONG_MS));
+	const lock = await redlock.acquire(["{l}1", "{l}2"], LONG_MS);
+	await assert.rejects(redlock.acquire(["{l}0", "{l}2"], LONG_MS));
 	await (await lock.extend(LONG_MS)).release();
-	assert.equal(await io.exists("l0", "l1", "l2"), 0);
+	assert.equal(await io.exists("{l}0", "{l}1", "{l}2"), 0);
 }
 
 async function mutex({ io, other, library }) {
@@ -78,7 +83,9 @@ async function semaphore({ io, library }) {
 }
 
 async function expressLimit({ node, library }) {
-	const store = new library.RedisStore({ sendCommand: (...words) => node.sendCommand(words) });
+	const store = new library.RedisStore(IS_CLUSTER
+		? { sendCommandCluster: ({ key, isReadOnly, command }) => node.sendCommand(key, isReadOnly, command) }
+		: { sendCommand: (...words) => node.sendCommand(words) });
 	await store.init({ windowMs: LONG_MS });
 	for (const hits of [1, 2, 3]) assert.equal((await store.increment("user")).totalHits, hits);
 	const { totalHits, resetTime } = await store.get("user");
@@ -104,15 +111,16 @@ async function fastifyLimit({ io, other, library }) {
 	assert.deepEqual(statuses, { 200: 1000, 429: 10 });
 }
 
-async function socketIo({ library }) {
+async function socketIo(createAdapter, open) {
 	const servers = await Promise.all(URLS.map(async (url, index) => {
-		const [publisher, subscriber] = [new Redis(url), new Redis(url)];
-		await once(subscriber, "ready");
-		const server = new (require("socket.io").Server)({ adapter: library.createAdapter(publisher, subscriber) });
-		await subscriber.ping();
+		const [publisher, subscriber] = await Promise.all([open(url), open(url)]);
+		await Promise.all([publisher.ping(), subscriber.ping()]);
+		const server = new (require("socket.io").Server)({ adapter: createAdapter(publisher, subscriber) });
 		return server.on("index", (respond) => respond(index));
 	}));
+	while ((await servers[0].adapter.serverCount()) < servers.length) await sleep(50);
 	assert.deepEqual((await servers[0].serverSideEmitWithAck("index")).sort(), [1, 2]);
+	assert.deepEqual(await servers[1].fetchSockets(), []);
 }
 
 async function bullmq({ io, library }) {
@@ -133,14 +141,16 @@ const CASES = {
 	"rate-limit-redis 6": ["rate-limit-redis", expressLimit],
 	"rate-limiter-flexible": ["rate-limiter-flexible", flexibleLimit],
 	"@fastify/rate-limit": ["@fastify/rate-limit", fastifyLimit],
-	"@socket.io/redis-adapter": ["@socket.io/redis-adapter", socketIo],
+	"@socket.io/redis-adapter": ["@socket.io/redis-adapter", ({ library }) => socketIo(library.createAdapter, openIoredis)],
+	"@socket.io/redis-adapter, sharded":
+		["@socket.io/redis-adapter", ({ library }) => socketIo(library.createShardedAdapter, openNodeRedis)],
 	"BullMQ": ["bullmq", bullmq],
 };
 
 async function main([name, run]) {
 	console.log(require(`${process.env.NODE_PATH}/${name}/package.json`).version);
-	const node = await createClient({ url: URLS[2] }).connect();
-	await run({ io: new Redis(URLS[0]), other: new Redis(URLS[1]), node, library: require(name) });
+	const node = await openNodeRedis(URLS[2]);
+	await run({ io: openIoredis(URLS[0]), other: openIoredis(URLS[1]), node, library: require(name) });
 	process.exit(0);
 }
 

@@ -5,6 +5,7 @@ require "Illuminate/autoload.php";
 require "Predis/autoload.php";
 
 define("ADDRESSES", array_slice($argv, 2));
+define("IS_CLUSTER", getenv("REDIS_CLUSTER") !== false);
 
 function same($actual, $expected)
 {
@@ -62,8 +63,11 @@ function sessions()
 
 function manager($gateway, $client = "phpredis")
 {
-	return new Illuminate\Redis\RedisManager(null, $client,
-						 ["default" => ["url" => "tcp://" . ADDRESSES[$gateway]]]);
+	[$host, $port] = explode(":", ADDRESSES[$gateway]);
+	$server = ["host" => $host, "port" => $port];
+	return new Illuminate\Redis\RedisManager(null, $client, IS_CLUSTER
+		? ["options" => ["cluster" => "redis"], "clusters" => ["default" => [$server]]]
+		: ["default" => $server]);
 }
 
 function cache_on($manager)
@@ -75,8 +79,13 @@ function laravel_cache($client)
 {
 	[$cache, $other] = [cache_on(manager(0, $client)), cache_on(manager(1, $client))];
 	same([$cache->add("a", 1, 600), $other->add("a", 2, 600), $other->increment("a")], [true, false, 2]);
-	$cache->putMany(["b" => "x", "c" => ["y"]], 600);
-	same($other->many(["b", "c", "d"]), ["b" => "x", "c" => ["y"], "d" => null]);
+	$batch = ["{t}b" => "x", "{t}c" => ["y"]];
+	// A batch needs MULTI, which Predis' cluster client lacks.
+	if (IS_CLUSTER && $client == "predis")
+		array_walk($batch, fn($value, $key) => $cache->put($key, $value, 600));
+	else
+		$cache->putMany($batch, 600);
+	same($other->many(["{t}b", "{t}c", "{t}d"]), ["{t}b" => "x", "{t}c" => ["y"], "{t}d" => null]);
 	[$lock, $second] = [$cache->lock("lock", 600), $other->lock("lock", 600)];
 	same([$lock->get(), $second->get(), $second->release()], [true, false, false]);
 	same([$lock->release(), $second->get()], [true, true]);
@@ -87,7 +96,7 @@ function laravel_limiters()
 	$throttle = fn($i) => new Illuminate\Redis\Limiters\DurationLimiter(manager($i)->connection(), "t", 2, 600);
 	same([$throttle(0)->acquire(), $throttle(1)->tooManyAttempts()], [true, false]);
 	same([$throttle(1)->acquire(), $throttle(2)->acquire(), $throttle(0)->tooManyAttempts()], [true, false, true]);
-	$funnel = fn($i, $work) => manager($i)->funnel("f")->limit(1)->block(0)->then($work, fn() => "busy");
+	$funnel = fn($i, $work) => manager($i)->funnel("{f}")->limit(1)->block(0)->then($work, fn() => "busy");
 	same($funnel(0, fn() => ["ran", $funnel(1, fn() => "ran")]), ["ran", "busy"]);
 	same($funnel(2, fn() => "ran"), "ran");
 }

@@ -61,6 +61,8 @@ bool transaction_add(struct request *r)
 	size_t bytes_max = r->gateway->settings.query_bytes;
 	int64_t db;
 
+	if (t->is_refused) /* as in Redis, EXEC considers no later command */
+		return true;
 	if (t->bytes + r->query_bytes > bytes_max)
 		return reply_error(&r->reply,
 				   "ERR the transaction exceeds %zu bytes; queue fewer commands or "
@@ -216,14 +218,19 @@ static bool uses_only(const struct request *r, struct key *only)
 	return layout_same_key(*only, request_key(r, 0));
 }
 
-/* Return true if the command uses no slot but *only, which it sets if that is negative. */
-static bool uses_only_slot(const struct request *r, int32_t *only)
+static bool spans_slots(struct request *exec)
 {
-	int32_t slot = share_is_partial(&r->connection->share) ? share_request_slot(r) : -1;
+	struct text rest = buffer_text(&transaction_of(exec)->queued);
+	int32_t first = -1, slot = -1;
 
-	if (*only < 0)
-		*only = slot;
-	return slot < 0 || slot == *only;
+	while (rest.bytes > 0 && (slot < 0 || slot == first)) {
+		struct request *r = request_unpack(exec->connection, &rest);
+
+		slot = share_request_slot(r);
+		first = first < 0 ? slot : first;
+		request_free(r);
+	}
+	return slot >= 0 && slot != first;
 }
 
 /* Check the queued commands again, because the ACL may have changed since they were queued. */
@@ -233,8 +240,9 @@ static bool may_run(struct request *exec)
 	struct key only = t->watched ? t->watched->key : (struct key) { { NULL, 0 }, 0 };
 	struct reply *reply = &exec->reply;
 	bool one_key = t->watched_count <= 1;
-	int32_t slot = -1;
 
+	if (share_is_partial(&exec->connection->share) && spans_slots(exec))
+		return reply_error(reply, SHARE_CROSS_SLOT);
 	if (t->is_refused)
 		return reply_error(reply, DISCARDED " previous errors.");
 	for (struct text rest = buffer_text(&t->queued); rest.bytes > 0;) {
@@ -243,8 +251,6 @@ static bool may_run(struct request *exec)
 		if (!request_is_allowed(r))
 			reply_error(reply, DISCARDED ": %.*s", (int)r->reply.out.bytes - 3,
 				    (const char *)r->reply.out.data + 1);
-		else if (!uses_only_slot(r, &slot))
-			reply_error(reply, SHARE_CROSS_SLOT);
 		one_key = one_key && uses_only(r, &only);
 		request_free(r);
 		if (reply_is_error(reply))
