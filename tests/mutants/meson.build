@@ -135,12 +135,13 @@ redis_patched_sources = files('../../mgmt/redis/store/queue.c',
   '../../mgmt/redis/store/executor.c', '../../mgmt/redis/store/roster.c',
   '../../mgmt/redis/gateway/execution/library.c', '../../mgmt/redis/gateway/pubsub/pubsub.c',
   '../../mgmt/redis/gateway/execution/direct.c', '../../mgmt/redis/gateway/execution/transaction.c',
-  '../../mgmt/redis/gateway/acl/acl.c')
+  '../../mgmt/redis/gateway/acl/acl.c', '../../mgmt/redis/gateway/connection/connection.c')
 mutant_rigs += executable('cairn-gateway-sim-mutants', 'mutant_main.c', gateway_sim_sources,
   mutant_sources.process(redis_patched_sources, preserve_path_from: repo_dir),
   link_args: [gateway_sim_link_args, '-Wl,--wrap=main'], c_args: '-DCAIRN_MUTANTS',
   link_whole: rig_libs['service'], dependencies: gateway_sim_deps, include_directories: root)
-foreach name : ['redis', 'redis_atomic', 'redis_keyspace', 'redis_roster', 'redis_random']
+foreach name : ['redis', 'redis_atomic', 'redis_keyspace', 'redis_roster', 'redis_random',
+    'redis_runs']
   mutant_rigs += executable('test_' + name + '_mutants', 'mutant_main.c', '../unit/must.c',
     unit_sources[name], mutant_sources.process(redis_patched_sources, preserve_path_from: repo_dir),
     link_args: '-Wl,--wrap=main', c_args: ['-DCAIRN_MUTANTS', '-DSOURCE_ROOT="' + repo_dir + '"'],

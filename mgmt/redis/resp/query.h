@@ -30,10 +30,10 @@ enum query_verdict query_scan(struct query *q, struct text input, size_t bytes_m
 			      char error[QUERY_ERROR_BYTES]);
 
 /*
- * If *input starts with a complete array that is a GET command, store its key, advance *input past
- * it and return true. This lets the caller look ahead without allocating a request.
+ * If *input starts with a complete, valid array of `count` arguments, where count is below 10,
+ * point to them, advance *input and return true. This lets the caller look ahead without copying.
  */
-bool query_take_get(struct text *input, struct text *ret_key);
+bool query_take(struct text *input, uint32_t count, struct text *ret_arguments);
 
 /* Split a complete command into q->count arguments. They point into buf, of q->bytes bytes. */
 void query_split(const struct query *q, const uint8_t *input, uint8_t *buf, struct text *argument);

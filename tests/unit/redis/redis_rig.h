@@ -65,7 +65,7 @@ struct rig {
 	uint32_t life;		   /* of the node that answers scans */
 
 	struct {
-		uint32_t reads, large_reads, updates, commits;
+		uint32_t reads, large_reads, updates, commits, runs;
 	} count;
 };
 

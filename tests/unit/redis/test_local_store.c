@@ -77,6 +77,14 @@ static int tear_down(void **state)
 	return 0;
 }
 
+static uint32_t leading; /* the number of keys that read_keys() has read */
+
+static enum backend_direct read_keys(struct text *keys, uint32_t count)
+{
+	leading = count;
+	return local_store_read(&local, &control, keys, &leading);
+}
+
 /* Reads the keys of the first `count` shards. */
 static enum backend_direct read_shards(uint32_t count)
 {
@@ -84,7 +92,7 @@ static enum backend_direct read_shards(uint32_t count)
 
 	for (uint32_t i = 0; i < count; i++)
 		keys[i] = (struct text) { (const uint8_t *)names[i], 1 };
-	enum backend_direct result = local_store_read(&local, &control, keys, count);
+	enum backend_direct result = read_keys(keys, count);
 
 	for (uint32_t i = 0; result == BACKEND_DIRECT_OK && i < count; i++)
 		assert_true(keys[i].bytes == 1 && keys[i].data[0] == (uint8_t)names[i][0]);
@@ -98,6 +106,7 @@ static void every_shard_needs_its_lease(void **state)
 	assert_int_equal(read_shards(4), BACKEND_DIRECT_OK);
 	store_allow_readers(stores[1], 3, store_share_clock_ns(NULL));
 	assert_int_equal(read_shards(4), BACKEND_DIRECT_UNAVAILABLE);
+	assert_int_equal(leading, 0);
 	assert_int_equal(read_shards(3), BACKEND_DIRECT_OK);
 	liveness_drop(&control.liveness, 1);
 }
@@ -150,11 +159,11 @@ static void assert_revocation_stops_reads(uint32_t format, off_t file_bytes)
 	control.format = format;
 	control.bytes = (uint32_t)file_bytes;
 	control.started_ns = mapping.offer.started_ns = 7;
-	assert_int_equal(local_store_read(&local, &control, &key, 1), BACKEND_DIRECT_OK);
+	assert_int_equal(read_keys(&key, 1), BACKEND_DIRECT_OK);
 	assert_int_equal(write(fd, &control, (size_t)file_bytes), file_bytes);
 	liveness_revoke_file(fd);
 	assert_int_equal(pread(fd, &control, (size_t)file_bytes, 0), file_bytes);
-	assert_int_equal(local_store_read(&local, &control, &key, 1), BACKEND_DIRECT_UNAVAILABLE);
+	assert_int_equal(read_keys(&key, 1), BACKEND_DIRECT_UNAVAILABLE);
 	close(fd);
 }
 
@@ -187,7 +196,7 @@ static void the_sequence_record_is_not_read(void **state)
 	(void)state;
 	liveness_hold(&control.liveness, 1);
 	add_key(key.data, SEQUENCE_KEY_BYTES);
-	assert_int_equal(local_store_read(&local, &control, &key, 1), BACKEND_DIRECT_UNSUPPORTED);
+	assert_int_equal(read_keys(&key, 1), BACKEND_DIRECT_UNSUPPORTED);
 	liveness_drop(&control.liveness, 1);
 }
 
@@ -222,11 +231,13 @@ static void a_command_copies_at_most_64_kib(void **state)
 
 	(void)state;
 	large_value_put(stores[0], e, value, sizeof(value));
-	assert_int_equal(local_store_read(&local, &control, keys, 4), BACKEND_DIRECT_OK);
+	assert_int_equal(read_keys(keys, 4), BACKEND_DIRECT_OK);
 	for (uint32_t i = 0; i < 4; i++)
 		assert_memory_equal(keys[i].data, value, sizeof(value));
-	assert_int_equal(local_store_read(&local, &control, keys + 4, 5),
-			 BACKEND_DIRECT_UNSUPPORTED);
+	assert_int_equal(read_keys(keys + 4, 5), BACKEND_DIRECT_UNSUPPORTED);
+	assert_int_equal(leading, 4);
+	for (uint32_t i = 4; i < 8; i++)
+		assert_memory_equal(keys[i].data, value, sizeof(value));
 }
 
 int main(void)

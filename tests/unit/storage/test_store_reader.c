@@ -74,8 +74,11 @@ static enum store_read read_key(uint32_t key)
 	enum store_read result = store_reader_copy(&reader, store_reader_hash(&reader, name, 4),
 						   name, 4, buffer, &copy);
 
-	return result == STORE_READ_LARGE ? store_reader_copy_large(&reader, buffer, &copy)
-					  : result;
+	if (result != STORE_READ_LARGE)
+		return result;
+	for (enum store_prefetch step = 0; step <= STORE_PREFETCH_BYTES; step++)
+		store_reader_prefetch_large(&reader, &copy, step);
+	return store_reader_copy_large(&reader, buffer, &copy);
 }
 
 static void expect_read(uint32_t key, const char *value)
