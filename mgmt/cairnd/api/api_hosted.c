@@ -169,20 +169,28 @@ static json_t *capacity_json(const struct api_view *view, uint8_t n)
 	return o;
 }
 
+static void add_taken_port(json_t *o, const struct config *c, uint64_t port)
+{
+	const char *rival = hosted_port_rival(c, (uint16_t)port);
+	char number[8];
+
+	snprintf(number, sizeof(number), "%u", (uint16_t)port);
+	if (rival)
+		api_set(o, number, json_string(rival));
+}
+
 /* Returns the settings that occupy ports on the hosted databases' address, by port number. */
 static json_t *taken_ports_json(const struct config *c)
 {
 	const uint16_t ports[] = { c->redis_listen.port, c->redis_tls_listen.port,
 				   c->metrics_listen.port };
 	json_t *o = json_object();
-	char number[8];
 
-	for (size_t i = 0; i < ARRAY_LEN(ports); i++) {
-		const char *rival = hosted_port_rival(c, ports[i]);
-
-		snprintf(number, sizeof(number), "%u", ports[i]);
-		if (rival)
-			api_set(o, number, json_string(rival));
+	for (size_t i = 0; i < ARRAY_LEN(ports); i++)
+		add_taken_port(o, c, ports[i]);
+	for (uint64_t i = 0; i < c->redis_cluster_masters; i++) {
+		add_taken_port(o, c, c->redis_cluster_port + i);
+		add_taken_port(o, c, c->redis_cluster_tls_port + i);
 	}
 	return o;
 }

@@ -330,6 +330,14 @@ static bool is_port_taken(const struct config *c, uint16_t port)
 	return fd < 0;
 }
 
+static bool overlaps_range(const struct config_endpoint *at, struct config_endpoint listener,
+			   uint64_t first, uint64_t count)
+{
+	listener.port = at->port;
+	return first != 0 && at->port >= first && at->port < first + count &&
+	       config_endpoint_overlap(at, &listener);
+}
+
 const char *hosted_port_rival(const struct config *c, uint16_t port)
 {
 	const struct config_endpoint at = hosted_listen_address(c, port);
@@ -338,6 +346,11 @@ const char *hosted_port_rival(const struct config *c, uint16_t port)
 		return "redis.listen";
 	if (config_endpoint_overlap(&at, &c->redis_tls_listen))
 		return "redis.tls_listen";
+	if (overlaps_range(&at, c->redis_listen, c->redis_cluster_port, c->redis_cluster_masters))
+		return "redis.cluster_port";
+	if (overlaps_range(&at, c->redis_tls_listen, c->redis_cluster_tls_port,
+			   c->redis_cluster_masters))
+		return "redis.cluster_tls_port";
 	return config_endpoint_overlap(&at, &c->metrics_listen) ? "metrics.listen" : NULL;
 }
 

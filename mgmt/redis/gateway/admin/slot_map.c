@@ -56,7 +56,8 @@ static void follow_primary(struct slot_map *m, bool is_current)
 	m->master[0] = (uint8_t)t->own;
 	m->nodes = (uint8_t)(1u << t->own);
 	for (uint8_t n = NODES_MAX; n-- > 0;) {
-		if (t->node[n].flags == 0 || first_port(m, n) == 0)
+		if (!(t->node[n].flags & (GATEWAY_READY | GATEWAY_PRIMARY)) ||
+		    first_port(m, n) == 0)
 			continue;
 		m->nodes |= (uint8_t)(1u << n);
 		if (is_current && (t->node[n].flags & GATEWAY_PRIMARY))
