@@ -47,6 +47,8 @@ def test(build, args):
         tree = upstream.copy(build, lab.path("suite"))
         # This unit runs its tests with FCALL and with EVAL. The gateway has only EVAL.
         upstream.patch(tree, "unit/scripting.tcl", "foreach is_eval {0 1}", "foreach is_eval {1}")
+        # Only the later part of this unit needs a replica.
+        upstream.patch(tree, "unit/pubsubshard.tcl", "pubsubshard external:skip", "pubsubshard")
         right = ceiling(lab, tree, units)
         expect(all(right.values()), f"each unit runs against Redis itself: {list(right)}")
         lab.up_patient("--shards", "2")
