@@ -16,12 +16,22 @@ static bool names_known_process(const struct view_service *s, const struct down_
 	return notice->incarnation == node->incarnation || notice->incarnation == heard;
 }
 
-bool notices_receive(struct view_service *s, const struct keyring *keys, const uint8_t *data)
+/* A clone of the cluster has the same keys and disk IDs, and may reach the same incarnations. */
+static bool is_from_its_node(const struct view_service *s, const struct down_notice *notice,
+			     uint32_t source_ip)
+{
+	return membership_state(s->membership)->node[notice->node].ip == source_ip;
+}
+
+bool notices_receive(struct view_service *s, const struct keyring *keys, uint32_t source_ip,
+		     const uint8_t *data)
 {
 	struct down_notice notice;
 
-	if (!s->membership || !down_notice_decode(data, DOWN_NOTICE_BYTES, &notice) ||
-	    !names_known_process(s, &notice) || notice.incarnation <= s->noticed[notice.node])
+	if (!s->membership || !down_notice_decode(data, DOWN_NOTICE_BYTES, &notice))
+		return true;
+	if (!names_known_process(s, &notice) || !is_from_its_node(s, &notice, source_ip) ||
+	    notice.incarnation <= s->noticed[notice.node])
 		return true;
 	if (!down_notice_is_authentic(data, DOWN_NOTICE_SIGNED_BYTES, keys))
 		return false;

@@ -37,18 +37,24 @@ static struct down_notice true_notice(void)
 }
 
 /* Returns whether node 0 then believes that the process has exited. */
-static bool deliver(struct down_notice notice, const struct keyring *signer)
+static bool deliver_from(uint8_t source, struct down_notice notice, const struct keyring *signer)
 {
+	const uint32_t ip = membership_state(service(0))->node[source].ip;
 	uint8_t data[DOWN_NOTICE_SIGNED_BYTES];
 
 	down_notice_encode(data, &notice);
 	down_notice_sign(data, signer);
 	assert_true(down_notice_is_signed(data, sizeof(data)));
 	for (uint8_t n = 0; n < VICTIM; n++)
-		assert_int_equal(notices_receive(&rig.node[n].worker[0]->service, &keys, data),
+		assert_int_equal(notices_receive(&rig.node[n].worker[0]->service, &keys, ip, data),
 				 signer == &keys);
 	turn(TURN_NS);
 	return membership_has_exited(service(0), VICTIM);
+}
+
+static bool deliver(struct down_notice notice, const struct keyring *signer)
+{
+	return deliver_from(VICTIM, notice, signer);
 }
 
 static void true_notice_ends_the_wait(void **state)
@@ -68,6 +74,7 @@ static void false_notices_change_nothing(void **state)
 
 	(void)state;
 	assert_false(deliver(true_notice(), &other_keys));
+	assert_false(deliver_from(1, true_notice(), &keys));
 	wrong[0].cluster++;
 	wrong[1].disk_id ^= 1;
 	wrong[2].incarnation++;
