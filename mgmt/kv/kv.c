@@ -156,15 +156,13 @@ static int fail(const char *verb, const struct cairn_op *op, const struct cairn_
 		snprintf(cure, sizeof(cure), "upgrade node %u first", result->node);
 		r.cure = cure;
 	}
-	if (result->status == CAIRN_BUSY && result->number == CAIRN_UNDECIDED)
-		r = (struct kv_reason) {
-			"CAIRN-1175",
-			"the key is undecided, because it was being changed when the "
-			"cluster became read-only",
-			"restore the missing members; see cairnctl health"
-		};
 	if (result->status == CAIRN_NOT_SERVING && kv_endpoints_hint())
 		r.cure = kv_endpoints_hint();
+	if (direct_is_undecided(result)) {
+		r.text = "the key is undecided, because it was being changed when the cluster "
+			 "became read-only";
+		r.cure = "restore the missing members; see cairnctl health";
+	}
 	if (result->status == CAIRN_TOO_LARGE && op->kind == CAIRN_EDIT &&
 	    (op->value.bytes <= CAIRN_VALUE_BYTES_MAX ||
 	     op->compare.bytes > CAIRN_COMPARE_BYTES_MAX)) {

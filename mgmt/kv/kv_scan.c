@@ -45,16 +45,21 @@ static bool should_retry(struct retry *p, enum cairn_status status)
 	return true;
 }
 
-/* The range continues after such a key, and ends with an error if it had to omit it. */
-static bool note_undecided(const struct cairn_scan *scan)
+static bool skip_undecided(struct cairn_scan *scan)
 {
-	static uint64_t count;
 	struct cairn_bytes key;
 
-	if (!direct_scan_undecided(scan, &key))
+	if (!cairn_range_skip(scan, &key))
 		return false;
-	kv_pipe_name(++count, 0, key, "undecided until the cluster accepts writes");
+	kv_pipe_name(direct_scan_skipped(scan), 0, key,
+		     "undecided until the cluster accepts writes");
 	return true;
+}
+
+/* The cluster may accept writes again soon, so the first undecided key gets the full patience. */
+static bool may_wait(const struct cairn_scan *scan)
+{
+	return !direct_scan_is_undecided(scan) || direct_scan_skipped(scan) == 0;
 }
 
 enum cairn_status kv_scan_next(struct cairn_scan *scan, uint64_t patience_ns,
@@ -65,8 +70,9 @@ enum cairn_status kv_scan_next(struct cairn_scan *scan, uint64_t patience_ns,
 
 	do
 		status = cairn_scan_next(scan, ret_found);
-	while (note_undecided(scan) || should_retry(&p, status));
-	return status;
+	while ((may_wait(scan) && should_retry(&p, status)) || skip_undecided(scan));
+	return status == CAIRN_NOT_FOUND && direct_scan_skipped(scan) != 0 ? CAIRN_NOT_SERVING
+									   : status;
 }
 
 enum cairn_status kv_scan_count(struct cairn *client, uint64_t patience_ns,

@@ -25,7 +25,8 @@ struct cairn_scan *kv_range_open(struct cairn *client, const struct kv_range *ra
 /*
  * Like cairn_scan_next() and cairn_count() over all keys, but wait up to patience_ns for an
  * unavailable cluster, so that an outage does not abort a long job. A suspension of this process
- * counts as at most a minute.
+ * counts as at most a minute. A range names and omits undecided keys, and then ends with
+ * CAIRN_NOT_SERVING instead of CAIRN_NOT_FOUND.
  */
 enum cairn_status kv_scan_next(struct cairn_scan *scan, uint64_t patience_ns,
 			       const struct cairn_found **ret_found);

@@ -36,6 +36,7 @@ if not meson.is_cross_build() and get_option('b_sanitize') == 'none'
     'spilled': [900, ['hermes_redis', 'raft_valkey']],
     'starting': [300, ['hermes_redis', 'raft_valkey']],
     'suite': [3600, ['hermes_redis']],
+    'undecided': [300, ['hermes_redis']],
     'upgraded': [1800, ['hermes_redis', 'raft_redis']],
     'upgraded_backups': [1800, ['hermes_redis', 'raft_redis']],
     'versions': [600, ['hermes_redis']],

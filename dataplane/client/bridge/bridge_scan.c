@@ -6,12 +6,15 @@
  */
 #include "dataplane/client/bridge/bridge_priv.h"
 
+#include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "dataplane/client/handle/direct.h"
 #include "dataplane/client/handle/local_limit.h"
 
 #define SCAN_OPERATIONS_MAX 64u
+#define SHOWN_KEY_BYTES	    48u
 
 struct bridge_scan {
 	struct bridge_stream stream;
@@ -24,7 +27,9 @@ struct bridge_scan {
 	enum cairn_status status;
 	char reason[CAIRN_ERROR_BYTES]; /* of a local failure, or empty */
 	struct cairn_scan *scan;
-	enum cairn_status error; /* has ended the scan, or OK */
+	enum cairn_status error;	     /* has ended the scan, or OK */
+	char undecided[SHOWN_KEY_BYTES + 1]; /* the first key that the range has omitted */
+	bool is_incomplete; /* the range has ended, and `error` is due to omitted keys */
 	bool is_range;
 	struct cairn_range_options options;
 	uint8_t keys[4][CAIRN_KEY_BYTES_MAX]; /* the prefix and the bounds */
@@ -39,6 +44,32 @@ static int open_items(struct bridge_scan *s)
 	return direct_listing_open(s->scanner->c, s->options.prefix, s->options.values, &s->scan);
 }
 
+/* The bindings expect an error message to be UTF-8, but a key may have any bytes. */
+static void show_key(struct cairn_bytes key, char text[SHOWN_KEY_BYTES + 1])
+{
+	const uint8_t *data = key.data;
+	size_t bytes = min_u64(key.bytes, SHOWN_KEY_BYTES);
+
+	for (size_t i = 0; i < bytes; i++)
+		text[i] = data[i] >= ' ' && data[i] <= '~' ? (char)data[i] : '?';
+	text[bytes] = '\0';
+}
+
+/* A range continues after undecided keys, and then fails instead of ending. */
+static enum cairn_status next_item(struct bridge_scan *s, const struct cairn_found **ret_found)
+{
+	enum cairn_status status = cairn_scan_next(s->scan, ret_found);
+	struct cairn_bytes key;
+
+	while (cairn_range_skip(s->scan, &key)) {
+		if (direct_scan_skipped(s->scan) == 1)
+			show_key(key, s->undecided);
+		status = cairn_scan_next(s->scan, ret_found);
+	}
+	s->is_incomplete = status == CAIRN_NOT_FOUND && direct_scan_skipped(s->scan) != 0;
+	return s->is_incomplete ? CAIRN_NOT_SERVING : status;
+}
+
 /* An error that follows items is returned for the next request. */
 static enum cairn_status fetch_items(struct bridge_scan *s, struct bridge_call *call)
 {
@@ -49,7 +80,7 @@ static enum cairn_status fetch_items(struct bridge_scan *s, struct bridge_call *
 		return CAIRN_BUSY;
 	}
 	while (s->error == CAIRN_OK && call->response.bytes < BRIDGE_BATCH_BYTES) {
-		s->error = cairn_scan_next(s->scan, &found);
+		s->error = next_item(s, &found);
 		if (s->error == CAIRN_OK)
 			bridge_add_part(call,
 					(struct cairn_message) { .kind = CAIRN_MESSAGE_PUT,
@@ -120,12 +151,29 @@ static void scan_free(struct bridge_scan *s)
 	}
 }
 
+/* A range that has omitted keys says so in any error, because it cannot be resumed at its end. */
+static void respond(const struct bridge_scan *s, struct bridge_call *call, enum cairn_status status)
+{
+	uint64_t skipped = s->scan ? direct_scan_skipped(s->scan) : 0;
+	char text[CAIRN_ERROR_BYTES];
+
+	if (status == CAIRN_OK || status == CAIRN_NOT_FOUND || skipped == 0) {
+		bridge_respond(s->scanner->bridge, call, status);
+		return;
+	}
+	snprintf(text, sizeof(text),
+		 "the range omitted %" PRIu64 " undecided %s '%s'%s; run `cairnctl health`",
+		 skipped, skipped == 1 ? "key," : "keys, starting with", s->undecided,
+		 s->is_incomplete ? "" : ", and then failed");
+	bridge_fail(s->scanner->bridge, call, status, text);
+}
+
 static void end_call(struct bridge_scan *s, enum cairn_status status)
 {
 	if (s->reason[0])
 		bridge_fail(s->scanner->bridge, s->call, status, s->reason);
 	else
-		bridge_respond(s->scanner->bridge, s->call, status);
+		respond(s, s->call, status);
 	s->reason[0] = '\0';
 	s->call = NULL;
 	if (s->closed)
@@ -175,7 +223,7 @@ void bridge_scanner_finish(struct bridge_scanner *scanner)
 	scanner->running = NULL;
 	scanner->bridge->scanning_count--;
 	/* During an outage, each request would otherwise add a timeout to the wait of the next. */
-	if (s->status == CAIRN_NOT_SERVING)
+	if (s->status == CAIRN_NOT_SERVING && !s->is_incomplete)
 		fail_queued(scanner, CAIRN_NOT_SERVING);
 	end_call(s, s->status);
 	for (s = TAILQ_FIRST(&scanner->queued); s && !scanner->running; s = next) {
@@ -204,8 +252,12 @@ static void scan_stream_next(struct cairn_bridge *b, struct bridge_stream *strea
 {
 	struct bridge_scan *s = (struct bridge_scan *)stream;
 
-	if (s->call || s->error != CAIRN_OK) {
-		bridge_respond(b, call, s->call ? CAIRN_BUSY : s->error);
+	if (s->call) {
+		bridge_respond(b, call, CAIRN_BUSY);
+		return;
+	}
+	if (s->error != CAIRN_OK) {
+		respond(s, call, s->error);
 		return;
 	}
 	s->call = call;

@@ -442,9 +442,7 @@ void op_give_up(struct client_core *c, struct op *op)
 	op->ts = (struct op_ts) { 0 };
 	op->value_bytes = 0;
 	op->number = op->is_undecided ? CLIENT_UNDECIDED : 0;
-	if (op->is_undecided) /* the timeout has cut the last of its retries short */
-		op_finish(c, op, STATUS_BUSY);
-	else if (op->rejected && !op->id)
+	if (op->rejected && !op->id)
 		op_finish(c, op, STATUS_DENIED);
 	else
 		op_finish(c, op, unknown ? STATUS_UNKNOWN : STATUS_NOT_SERVING);

@@ -123,11 +123,21 @@ enum client_owner { CLIENT_OWNER_NONE, CLIENT_OWNER_LOG, CLIENT_OWNER_LEASE, CLI
 /* What a GET does if its key is undecided (replication/core/undecided.h). */
 enum client_undecided {
 	UNDECIDED_WAIT,	  /* retries until its timeout, then ends like UNDECIDED_REPORT */
-	UNDECIDED_REPORT, /* ends as BUSY, with CLIENT_UNDECIDED as its number */
+	UNDECIDED_REPORT, /* fails at once; see client_is_undecided */
 	UNDECIDED_ACCEPT, /* returns the update in flight, and so is not linearizable */
 };
 
 #define CLIENT_UNDECIDED 1
+
+/*
+ * Takes the status and number of a GET's result. An undecided key makes it NOT_SERVING, or BUSY if
+ * the commit of the key's lock is undecided. Neither says anything about the node's other keys.
+ */
+static inline bool client_is_undecided(enum status status, int64_t number)
+{
+	return (status == STATUS_NOT_SERVING || status == STATUS_BUSY) &&
+	       number == CLIENT_UNDECIDED;
+}
 
 /* One operation. key and value are copied by submit. */
 struct client_op {

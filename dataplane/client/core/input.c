@@ -305,10 +305,12 @@ static void delv_result(const struct op *op, const struct wire_header *h, struct
 static void on_undecided(struct client_core *c, struct server_session *ss, struct op *op,
 			 struct wire_message *m)
 {
-	m->ts = (struct op_ts) { 0, 0 };
 	op->is_undecided = true;
-	if (op->undecided != UNDECIDED_WAIT || !retry_locked(c, op))
-		result_take(c, op, m, CLIENT_UNDECIDED, session_index(c, ss));
+	if (op->undecided == UNDECIDED_WAIT && retry_locked(c, op))
+		return;
+	m->status = STATUS_NOT_SERVING;
+	m->ts = (struct op_ts) { 0, 0 };
+	result_take(c, op, m, CLIENT_UNDECIDED, session_index(c, ss));
 }
 
 /* Unlike other BUSY responses, a refusal by a lock is the outcome of executing the request. */

@@ -95,10 +95,11 @@ static uint8_t spread(struct client_core *c, const struct client_op *op)
 void route_finished(struct client_core *c, const struct op *op, uint8_t server)
 {
 	uint8_t first = op->spread_to - 1;
+	bool has_failed = op->status == STATUS_BUSY || op->status == STATUS_NOT_SERVING ||
+			  op->status == STATUS_UNKNOWN;
 
 	c->route.in_flight[first]--;
-	if (server == first && op->status != STATUS_BUSY && op->status != STATUS_NOT_SERVING &&
-	    op->status != STATUS_UNKNOWN)
+	if (server == first && (!has_failed || op->is_undecided))
 		return;
 	c->route.shunned_until_ns[first] =
 		c->now_ns +

@@ -619,8 +619,9 @@ static void result_fill(const struct cairn *c, struct cairn_result *r, const str
 static void prefer(struct cairn *c)
 {
 	enum status status = c->completion.status;
+	bool has_failed = status == STATUS_NOT_SERVING || status == STATUS_UNKNOWN;
 
-	if (status != STATUS_NOT_SERVING && status != STATUS_UNKNOWN)
+	if (!has_failed || client_is_undecided(status, c->completion.number))
 		c->current = client_core_nearer(c->core, c->completion.server);
 	else if (c->completion.server == c->current)
 		c->current = next_server(c, c->current);

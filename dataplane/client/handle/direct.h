@@ -75,11 +75,14 @@ enum client_undecided direct_on_undecided(struct cairn *c, enum client_undecided
 
 static inline bool direct_is_undecided(const struct cairn_result *r)
 {
-	return r->status == CAIRN_BUSY && r->number == CAIRN_UNDECIDED;
+	return client_is_undecided((enum status)r->status, r->number);
 }
 
-/* Returns whether cairn_scan_next has just failed at an undecided key, and sets *ret_key if so. */
-bool direct_scan_undecided(const struct cairn_scan *scan, struct cairn_bytes *ret_key);
+/* Returns whether cairn_scan_next has just failed at an undecided key. */
+bool direct_scan_is_undecided(const struct cairn_scan *scan);
+
+/* Returns the number of keys that cairn_range_skip has omitted. */
+uint64_t direct_scan_skipped(const struct cairn_scan *scan);
 
 /* Makes GET and TTL report an attached key's mark (lease_record.h) as its TTL, instead of 0. */
 void direct_report_marks(struct cairn *c, bool enabled);

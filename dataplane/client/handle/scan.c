@@ -249,25 +249,32 @@ static bool must_scan(const struct cairn_scan *s, enum cairn_status status, uint
 	       (status == CAIRN_BUSY && client_clock_ns() - start_ns >= s->c->timeout_ns / 2);
 }
 
-static void omit_key(struct cairn_scan *s)
+int cairn_range_skip(struct cairn_scan *s, struct cairn_bytes *ret_key)
 {
-	s->is_incomplete = true;
+	if (!s->is_undecided)
+		return 0;
+	*ret_key = (struct cairn_bytes) { s->item[s->next].key, s->item[s->next].key_bytes };
+	s->is_undecided = false;
+	s->skipped++;
 	s->next++;
 	s->left--;
+	return 1;
 }
 
-bool direct_scan_undecided(const struct cairn_scan *s, struct cairn_bytes *ret_key)
+bool direct_scan_is_undecided(const struct cairn_scan *s)
 {
-	if (s->is_undecided)
-		*ret_key =
-			(struct cairn_bytes) { s->item[s->next].key, s->item[s->next].key_bytes };
 	return s->is_undecided;
+}
+
+uint64_t direct_scan_skipped(const struct cairn_scan *s)
+{
+	return s->skipped;
 }
 
 /* A failover is normally shorter than the timeout. Only the first undecided key is awaited. */
 static bool should_retry(const struct cairn_scan *s, enum cairn_status status, uint64_t start_ns)
 {
-	if (s->is_undecided && s->is_incomplete)
+	if (s->is_undecided && s->skipped != 0)
 		return false;
 	return (status == CAIRN_NOT_SERVING || status == CAIRN_BUSY) &&
 	       client_clock_ns() - start_ns < s->c->timeout_ns;
@@ -276,14 +283,13 @@ static bool should_retry(const struct cairn_scan *s, enum cairn_status status, u
 enum cairn_status cairn_scan_next(struct cairn_scan *s, const struct cairn_found **ret_found)
 {
 	uint64_t start_ns = client_clock_ns();
-	bool is_reported = s->is_undecided; /* the caller knows that the next key is undecided */
 
 	for (;;) {
 		enum cairn_status status = CAIRN_OK;
 
 		s->is_undecided = false;
 		if (s->left == 0 || (s->next == s->count && s->scan.ended))
-			return s->is_incomplete ? CAIRN_CONFLICT : CAIRN_NOT_FOUND;
+			return CAIRN_NOT_FOUND;
 		/* The cluster has been replaced, which invalidates the cursor. */
 		if (s->cluster != 0 && s->cluster != client_core_cluster(s->c->core))
 			return CAIRN_CONFLICT;
@@ -293,11 +299,6 @@ enum cairn_status cairn_scan_next(struct cairn_scan *s, const struct cairn_found
 				*ret_found = &s->found;
 				return CAIRN_OK;
 			}
-			if (is_reported && s->is_undecided) {
-				omit_key(s);
-				status = CAIRN_OK;
-			}
-			is_reported = false;
 		} else if (!client_has_slot(s->c)) {
 			return CAIRN_BUSY;
 		} else if (s->next < s->count) {

@@ -28,8 +28,8 @@ struct cairn_scan {
 
 	bool ordered;
 	bool is_undecided;	   /* the last call failed because the next key is undecided */
-	bool is_incomplete;	   /* such a key has been omitted */
 	bool may_scan;		   /* direct_listing_open */
+	uint64_t skipped;	   /* undecided keys that cairn_range_skip has omitted */
 	uint64_t left;		   /* of the limit */
 	struct range rest;	   /* the keys that the range has not passed to `item` */
 	struct client_range merge; /* has no lanes until the number of shards is known */

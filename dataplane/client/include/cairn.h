@@ -100,7 +100,7 @@ enum cairn_status {
 	CAIRN_NOT_FOUND = 1, /* get, del: no such key; the version is that of its deletion */
 	/* cas, cas_value, del_version, edit: the condition failed; see result.version */
 	CAIRN_CONFLICT = 2,
-	CAIRN_BUSY = 3,	       /* overloaded, or the key stayed locked or undecided */
+	CAIRN_BUSY = 3,	       /* overloaded, or the key stayed locked; retry later */
 	CAIRN_NO_SPACE = 4,    /* a node's store or log is nearly full; delete keys or grow it */
 	CAIRN_NOT_SERVING = 5, /* no node responded in time or was able to serve the request */
 	/* exceeds a size limit or the path MTU; for get, see cairn_read */
@@ -222,8 +222,8 @@ struct cairn_result {
 	/*
 	 * INCR and CHANGE_ADD: the sum. CHANGE_SPLICE: the new length. GET and TTL: the remaining
 	 * TTL, or 0 if there is none. A GET that fails with TOO_LARGE: the length of the value.
-	 * A GET or TTL that fails with BUSY: CAIRN_UNDECIDED if the cluster is read-only and cannot
-	 * finish an update of this key, and otherwise 0.
+	 * A GET or TTL that fails with NOT_SERVING or BUSY: CAIRN_UNDECIDED if the cluster is
+	 * read-only and cannot finish an update of this key, and otherwise 0.
 	 */
 	int64_t number;
 	uint32_t value_bytes; /* GET; the value is not NUL-terminated */

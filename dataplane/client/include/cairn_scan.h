@@ -101,14 +101,16 @@ struct cairn_range_options {
  * writes an empty text. It fails with CAIRN_OLD_RELEASE if all reachable nodes are older than
  * 0.5.0, and with CAIRN_BUSY if they are still indexing their keys after the handle's timeout.
  *
- * A range returns only committed writes. At a key that is undecided in a read-only cluster, it
- * fails once with CAIRN_BUSY. If the key is still undecided, the next call omits it and continues.
- * Such a key counts towards the limit, and the range ends with CAIRN_CONFLICT instead of
- * CAIRN_NOT_FOUND, because it is incomplete.
+ * A range returns only committed writes, so cairn_scan_next fails like a GET at a key that is
+ * undecided in a read-only cluster. After such a failure, cairn_range_skip omits the key, sets
+ * *ret_key to it and returns 1. After any other result, it does nothing and returns 0. *ret_key is
+ * valid until the next cairn_scan_next. An omitted key counts towards the limit, and the range no
+ * longer waits for further undecided keys. The caller must treat the range as incomplete.
  */
 int cairn_range_open(struct cairn *c, const struct cairn_range_options *options,
 		     struct cairn_scan **ret);
 const char *cairn_range_error(const struct cairn_range_options *options);
+int cairn_range_skip(struct cairn_scan *range, struct cairn_bytes *ret_key);
 
 /*
  * Counts the keys with this prefix and the total sizes of those keys and their values. The result

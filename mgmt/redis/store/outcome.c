@@ -31,6 +31,12 @@ void outcome_reply(struct reply *r, enum outcome o)
 		[OUTCOME_DOWN] =
 			"CLUSTERDOWN no node can serve the request; nothing was changed. See "
 			"cairnctl status",
+		[OUTCOME_UNDECIDED] =
+			"CLUSTERDOWN a key is undecided until the cluster accepts writes; nothing "
+			"was changed. See cairnctl health",
+		[OUTCOME_UNDECIDED_LOCK] =
+			"TRYAGAIN a key is locked until the cluster accepts writes; nothing was "
+			"changed. See cairnctl health",
 		[OUTCOME_FULL] =
 			"OOM command not allowed when the cluster's memory or log is full."
 			" Delete keys; see cairnctl status. Only a hosted database evicts keys",

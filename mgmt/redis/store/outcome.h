@@ -14,6 +14,8 @@ enum outcome {
 	/* The command had no effect. */
 	OUTCOME_BUSY,
 	OUTCOME_DOWN,
+	OUTCOME_UNDECIDED,	/* a read-only cluster cannot serve one of its keys */
+	OUTCOME_UNDECIDED_LOCK, /* nor finish the commit that has locked one */
 	OUTCOME_FULL,
 	OUTCOME_TOO_LARGE,
 	OUTCOME_OLD_RELEASE,
@@ -28,10 +30,22 @@ enum outcome {
 /* Map the status of a failed operation. */
 enum outcome outcome_of(enum cairn_status status);
 
+/* The same for an operation that has failed at an undecided key. */
+static inline enum outcome outcome_of_undecided(enum cairn_status status)
+{
+	return status == CAIRN_BUSY ? OUTCOME_UNDECIDED_LOCK : OUTCOME_UNDECIDED;
+}
+
+/* Return true for a timeout that is no reason to fail the commands on other keys. */
+static inline bool outcome_is_undecided(enum outcome o)
+{
+	return o == OUTCOME_UNDECIDED || o == OUTCOME_UNDECIDED_LOCK;
+}
+
 /* Return true if a retry is safe and may succeed. */
 static inline bool outcome_is_retryable(enum outcome o)
 {
-	return o == OUTCOME_BUSY || o == OUTCOME_DOWN;
+	return o == OUTCOME_BUSY || o == OUTCOME_DOWN || outcome_is_undecided(o);
 }
 
 /* Return true for a failure that is not a definite refusal of this particular command. */

@@ -422,8 +422,9 @@ static void read_done(struct backend_waiter *w, const struct cairn_result *resul
 		q->buf_bytes = min_u64(max_u64((uint64_t)result->number, 2 * q->buf_bytes + 1),
 				       ITEM_BYTES_MAX);
 		read_item(q, ITEM_VALUE);
-	} else if (result->status == CAIRN_BUSY && result->number == CAIRN_UNDECIDED) {
-		give_up(q, OUTCOME_BUSY); /* unlike an outage, this fails no other key's jobs */
+	} else if (client_is_undecided((enum status)result->status, result->number)) {
+		all->undecided_ns = all->alarms->now_ns;
+		give_up(q, outcome_of_undecided(result->status));
 	} else {
 		failed(q, result->status);
 	}

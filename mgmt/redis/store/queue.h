@@ -70,11 +70,12 @@ struct queues {
 	struct list large; /* queues waiting for large-value capacity */
 	uint32_t active;   /* number of queues with an operation in flight */
 	size_t large_bytes;
-	void *spare_buffers;  /* unused read buffers, linked through their first bytes */
-	uint64_t small_reads; /* consecutive reads whose value needed no buffer */
-	uint64_t failed_ns;   /* time of the most recent timeout */
-	uint64_t served_ns;   /* when a node last executed an operation */
-	struct pool pool;     /* also used by the gateway's connections */
+	void *spare_buffers;   /* unused read buffers, linked through their first bytes */
+	uint64_t small_reads;  /* consecutive reads whose value needed no buffer */
+	uint64_t failed_ns;    /* time of the most recent timeout */
+	uint64_t undecided_ns; /* when an undecided key last failed an operation, or 0 */
+	uint64_t served_ns;    /* when a node last executed an operation */
+	struct pool pool;      /* also used by the gateway's connections */
 	struct margin margin;
 	struct queue_contended {
 		uint64_t hash, until_ns;

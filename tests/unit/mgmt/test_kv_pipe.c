@@ -156,11 +156,23 @@ enum cairn_status cairn_scan_next(struct cairn_scan *scan, const struct cairn_fo
 	return answer();
 }
 
-bool direct_scan_undecided(const struct cairn_scan *scan, struct cairn_bytes *ret_key)
+int cairn_range_skip(struct cairn_scan *range, struct cairn_bytes *ret_key)
+{
+	(void)range;
+	(void)ret_key;
+	return 0;
+}
+
+bool direct_scan_is_undecided(const struct cairn_scan *scan)
 {
 	(void)scan;
-	(void)ret_key;
 	return false;
+}
+
+uint64_t direct_scan_skipped(const struct cairn_scan *scan)
+{
+	(void)scan;
+	return 0;
 }
 
 void kv_pipe_name(uint64_t count, uint64_t line, struct cairn_bytes key, const char *what)

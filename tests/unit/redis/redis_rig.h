@@ -54,6 +54,7 @@ struct rig {
 	bool is_full; /* updates that add data get NO_SPACE (replication/core/space/reserve.h) */
 	const char *locked;    /* transactions that use this key get BUSY; may be NULL */
 	const char *undecided; /* keys with this prefix cannot be read; may be NULL */
+	const char *in_flight; /* reads of this key fail as undecided; may be NULL */
 	uint64_t lock_wait_ns; /* of the next transaction, which gets BUSY if it lacks the time */
 	bool lacks_sequencer;
 	bool aborts_txns;	   /* each attempt aborts after decide(), and another follows */

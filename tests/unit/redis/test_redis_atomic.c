@@ -246,6 +246,41 @@ static void test_a_locked_key_fails_only_its_own_commands(void **state)
 	hears(&a, "-TRYAGAIN");
 }
 
+static void test_an_undecided_key_fails_no_pipelined_read(void **state)
+{
+	(void)state;
+	talk(&a, "mset y 1 z 2", "+OK");
+	rig->in_flight = "x";
+	uint64_t began_ns = rig->now_ns;
+
+	say(&a, repeat("", "mget y z;get y;mget x y;get z;", 20, ""));
+	hears(&a, repeat("", "*2 $1 1 $1 2;$1 1;-CLUSTERDOWN;$1 2;", 20, ""));
+	assert_in_range(rig->now_ns - began_ns, 0, 3 * gateway->queues.timeout_ns);
+	talk(&a, "get x;get y", "-CLUSTERDOWN;$1 1");
+}
+
+static void test_an_undecided_key_fails_no_queued_read(void **state)
+{
+	(void)state;
+	talk(&a, "mset y 1 z 2", "+OK");
+	rig->in_flight = "x";
+	uint64_t began_ns = rig->now_ns;
+
+	say(&a, repeat("", "mget x y;", 20, ""));
+	talk(&neighbour, "mget y z", "*2 $1 1 $1 2");
+	hears(&a, repeat("", "-CLUSTERDOWN;", 20, ""));
+	assert_in_range(rig->now_ns - began_ns, 0, 2 * gateway->queues.timeout_ns);
+}
+
+/* The client may retry the failed write, which must not be overtaken. */
+static void test_a_write_of_an_undecided_key_ends_its_pipeline(void **state)
+{
+	(void)state;
+	rig->in_flight = "x";
+	talk(&a, "set v 1;append x 1;set y 1;set z 1;set w 1", "+OK;-CLUSTERDOWN;-;-;-");
+	talk(&b, "exists y z w", ":0");
+}
+
 static void test_a_busy_connection_recovers_from_a_timeout(void **state)
 {
 	(void)state;
@@ -424,6 +459,9 @@ int main(void)
 		TEST(test_conflicting_tasks_share_a_commit),
 		TEST(test_transactions_alternate_with_single_writes),
 		TEST(test_a_locked_key_fails_only_its_own_commands),
+		TEST(test_an_undecided_key_fails_no_pipelined_read),
+		TEST(test_an_undecided_key_fails_no_queued_read),
+		TEST(test_a_write_of_an_undecided_key_ends_its_pipeline),
 		TEST(test_a_busy_connection_recovers_from_a_timeout),
 		TEST(test_unneeded_values_are_not_read),
 		TEST(test_mixed_reads_share_a_snapshot),

@@ -646,7 +646,7 @@ static void only_backups_read_undecided_writes(void **state)
 	rig_stop(2);
 	assert_int_equal(put("c", "new"), STATUS_UNKNOWN);
 	make_read_only();
-	assert_int_equal(get("c"), STATUS_BUSY);
+	assert_int_equal(get("c"), STATUS_NOT_SERVING);
 	assert_int_equal(result.number, CLIENT_UNDECIDED);
 	locked_reads_of(core)->for_backup = true;
 	assert_value("c", "new");
@@ -657,6 +657,35 @@ static enum status get_undecided(const char *key, enum client_undecided mode)
 {
 	return request((struct client_op) { WIRE_GET, .undecided = (uint8_t)mode }, key,
 		       (uint32_t)strlen(key));
+}
+
+static enum status decide_nothing(struct txn *t)
+{
+	(void)t;
+	return STATUS_OK;
+}
+
+/* Reads "b" and an undecided key, with and without waiting for the timeout. */
+static void assert_snapshots_fail(const char *key, enum status status)
+{
+	struct job *j = &load.job[0];
+
+	for (uint32_t reports = 0; reports <= 1; reports++) {
+		const uint64_t began_ns = rig.now_ns;
+
+		load = (struct load) { .running = 1 };
+		j->keys[0] = (struct txn_key) { (const uint8_t *)key, 1, .access = TXN_READ };
+		j->keys[1] = (struct txn_key) { (const uint8_t *)"b", 1, .access = TXN_READ };
+		j->txn =
+			(struct txn) { j->keys, 2, .timeout_ns = 400 * MS, .decide = decide_nothing,
+				       .reports_undecided = reports != 0 };
+		assert_int_equal(txn_start(coordinator, &j->txn, 0, 0, rig.now_ns), STATUS_OK);
+		while (load.running != 0)
+			turn();
+		assert_int_equal(j->txn.status, status);
+		assert_true(j->txn.is_undecided);
+		assert_int_equal(rig.now_ns - began_ns < 200 * MS, reports);
+	}
 }
 
 /* Reads of an undecided key must not use up the operations that reads of other keys need. */
@@ -672,7 +701,7 @@ static void undecided_key_affects_no_other(void **state)
 	make_read_only();
 	for (uint32_t i = 0; i <= rig.node[0].config.ops_max; i++) {
 		began_ns = rig.now_ns;
-		assert_int_equal(get_undecided("c", UNDECIDED_REPORT), STATUS_BUSY);
+		assert_int_equal(get_undecided("c", UNDECIDED_REPORT), STATUS_NOT_SERVING);
 		assert_int_equal(result.number, CLIENT_UNDECIDED);
 		assert_true(rig.now_ns - began_ns < MS);
 	}
@@ -680,6 +709,7 @@ static void undecided_key_affects_no_other(void **state)
 	assert_value("a", "old");
 	assert_int_equal(get_undecided("c", UNDECIDED_ACCEPT), STATUS_OK);
 	assert_memory_equal(result.value, "new", 3);
+	assert_snapshots_fail("c", STATUS_NOT_SERVING);
 	rig_turn(200 * MS);
 	assert_int_equal(rig.node[0].worker->base.extra.undecided_keys, 1);
 	end_with_locks();
@@ -698,6 +728,7 @@ static void undecided_commit_is_reported(void **state)
 	assert_int_equal(result.number, CLIENT_UNDECIDED);
 	assert_int_equal(get("a"), STATUS_BUSY);
 	assert_int_equal(result.number, CLIENT_UNDECIDED);
+	assert_snapshots_fail("a", STATUS_BUSY);
 	assert_int_equal(get_undecided("a", UNDECIDED_ACCEPT), STATUS_OK);
 	assert_memory_equal(result.value, "new", 3);
 	end_with_locks();

@@ -187,7 +187,7 @@ enum status txn_job_of(struct txn_client *c, struct txn *t, uint8_t server, stru
 	t->node = CLIENT_NODE_UNKNOWN;
 	t->aborts = t->earlier_aborts;
 	t->conflicts = 0;
-	t->is_tentative = false;
+	t->is_tentative = t->is_undecided = false;
 	j->txn = t;
 	j->routing.counted = TXN_REASONS;
 	for (uint32_t keys = j->count; keys >= LEVEL_KEYS; keys /= 4)
@@ -322,6 +322,24 @@ static void finish_if_complete(struct txn_job *j)
 		txn_job_end(j);
 }
 
+static enum client_undecided undecided_mode(const struct txn_job *j)
+{
+	if (j->kind == JOB_CONSULT)
+		return txn_consult_undecided(j);
+	return j->txn && j->txn->reports_undecided ? UNDECIDED_REPORT : UNDECIDED_WAIT;
+}
+
+static void note_undecided(struct txn_job *j)
+{
+	if (j->kind == JOB_CONSULT)
+		txn_consult_note_undecided(j);
+	if (!j->txn)
+		return;
+	j->txn->is_undecided = true;
+	if (j->txn->reports_undecided)
+		j->deadline_ns = min_u64(j->deadline_ns, j->client->now_ns);
+}
+
 static void submit(struct txn_job *j, uint32_t index)
 {
 	static const struct client_completion too_late = { .status = STATUS_NOT_SERVING };
@@ -341,8 +359,7 @@ static void submit(struct txn_job *j, uint32_t index)
 		return;
 	}
 	op.timeout_ns = end_ns - c->now_ns;
-	if (j->kind == JOB_CONSULT)
-		op.undecided = txn_consult_undecided(j);
+	op.undecided = (uint8_t)undecided_mode(j);
 	must(client_core_submit(c->config.core, &op, c->now_ns) == STATUS_OK);
 	c->slot_free = slot->index;
 	*slot = (struct txn_slot) { j, index,
@@ -354,8 +371,8 @@ static void submit(struct txn_job *j, uint32_t index)
 void txn_deliver(struct txn_job *j, uint32_t index, const struct client_completion *done)
 {
 	j->pending--;
-	if (j->kind == JOB_CONSULT)
-		txn_consult_note(j, done);
+	if (client_is_undecided(done->status, done->number))
+		note_undecided(j);
 	j->phase->result(j, index, done);
 	finish_if_complete(j);
 }
@@ -370,6 +387,7 @@ static bool consult(struct txn_job *j, uint32_t index, uint8_t server)
 		return false;
 	get.timeout_ns = j->deadline_ns - j->client->now_ns;
 	txn_read_describe(j, index, &get);
+	get.undecided = (uint8_t)undecided_mode(j);
 	return txn_consult_for_job(j, index, &get);
 }
 

@@ -102,6 +102,7 @@ struct txn {
 	bool wants_hold;     /* a conflict is likely, so the first read is made under a hold */
 	bool skips_versions; /* `written` may stay zero, and a tentative version means nothing */
 	bool proves_absence; /* `absence` must hold until the commit, so writes take locks */
+	bool reports_undecided; /* an undecided key ends it at once, instead of at its timeout */
 	/*
 	 * Set before `decide`: the state includes writes that are committed together with this
 	 * transaction's. It has existed only if this is the last call, and the result is STATUS_OK.
@@ -124,6 +125,7 @@ struct txn {
 	enum status status;
 	uint8_t node;	    /* STATUS_OLD_RELEASE: the node to upgrade */
 	uint8_t aborts;	    /* by resolvers, with earlier_aborts; each doubles the lock timeout */
+	bool is_undecided;  /* a read has met an undecided key (client_is_undecided) */
 	uint32_t conflicts; /* rounds in which a lock was refused or a hold was needed */
 };
 

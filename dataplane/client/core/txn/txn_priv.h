@@ -418,10 +418,9 @@ void txn_consult_free(struct txn_job *j);
 /* Returns whether such a job reads for another job, and not for the core. */
 bool txn_consult_has_parent(const struct txn_job *j);
 
-/* How such a job's requests treat an undecided key. txn_consult_note takes each of their results.
- */
+/* Return how such a job's requests treat an undecided key, and record that one has met it. */
 enum client_undecided txn_consult_undecided(const struct txn_job *j);
-void txn_consult_note(struct txn_job *j, const struct client_completion *done);
+void txn_consult_note_undecided(struct txn_job *j);
 
 /* txn_read.c. Describes the GET of a snapshot's item that was last sent. */
 void txn_read_describe(struct txn_job *j, uint32_t index, struct client_op *op);

@@ -195,9 +195,10 @@ void library_init(struct gateway *g)
 static enum outcome end_update(struct refusal *refusal, enum outcome outcome)
 {
 	bool was_readable = refusal->first_ns != 0;
+	bool is_unserved = outcome == OUTCOME_DOWN || outcome == OUTCOME_UNDECIDED;
 
 	*refusal = (struct refusal) { 0 };
-	if (outcome == OUTCOME_FULL || (outcome == OUTCOME_DOWN && was_readable))
+	if (outcome == OUTCOME_FULL || (is_unserved && was_readable))
 		return OUTCOME_OK;
 	return outcome == OUTCOME_UNKNOWN ? OUTCOME_BUSY : outcome;
 }

@@ -57,7 +57,10 @@ static void command_ended(struct request *r)
 		reply_take(&s->exec->reply, &r->reply);
 		request_free(r);
 	} else {
-		if (outcome_is_timeout(r->outcome))
+		/* After a failed write, the later writes must not overtake the client's retry. */
+		bool is_confined = outcome_is_undecided(r->outcome) && !command_writes(r->command);
+
+		if (outcome_is_timeout(r->outcome) && !is_confined)
 			s->failure = OUTCOME_SKIPPED;
 		count_pieces(s);
 		s->ended(r);
@@ -234,6 +237,8 @@ static void chunk_done(struct chunk *c, enum outcome outcome)
 
 	if (outcome == OUTCOME_OK)
 		committed(s);
+	else if (outcome_is_undecided(outcome) && !s->exec && c->commands.count > 1)
+		s->limit = c->commands.count / 2; /* to find the commands that use the key */
 	else if (outcome_is_timeout(outcome) || outcome == OUTCOME_TOO_SLOW)
 		fail(s, outcome);
 	else

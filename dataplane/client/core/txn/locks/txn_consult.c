@@ -127,10 +127,9 @@ enum client_undecided txn_consult_undecided(const struct txn_job *j)
 	return (enum client_undecided)j->consult->undecided;
 }
 
-void txn_consult_note(struct txn_job *j, const struct client_completion *done)
+void txn_consult_note_undecided(struct txn_job *j)
 {
-	if (done->status == STATUS_BUSY && done->number == CLIENT_UNDECIDED)
-		j->consult->is_undecided = true;
+	j->consult->is_undecided = true;
 }
 
 void txn_consult_end(struct txn_job *j)
