@@ -99,11 +99,6 @@ static bool can_close(const struct wal *w)
 	return w->open - w->durable_batch < buffer_count(&w->config);
 }
 
-bool wal_has_free_buffer(const struct wal *w)
-{
-	return can_close(w);
-}
-
 bool wal_priv_can_close(const struct wal *w)
 {
 	return w->batch->record_count == 0 || can_close(w);

@@ -131,9 +131,6 @@ uint32_t wal_segment(const struct wal *w);
 uint32_t wal_first(const struct wal *w);
 uint32_t wal_segment_of(const struct wal *w, uint64_t seq);
 
-/* Returns whether the open batch can be closed now, as the start of a segment requires. */
-bool wal_has_free_buffer(const struct wal *w);
-
 /* During recovery: whether a segment has been freed since the current record was written. */
 bool wal_recover_is_compacted(const struct wal *w);
 

@@ -28,15 +28,13 @@
  */
 #include "dataplane/log/log_priv.h"
 
-#define BATCH_RESERVE_MAX 128u /* records; see space_keeps_batch_reserve */
-
-#define RESERVES_PER_SEGMENT 4u		 /* see has_long_segments */
-#define SEGMENTS_USED	     8u		 /* the log may always grow to this many segments */
-#define LIVE_SHARE	     4u		 /* and to this multiple of the live data */
-#define PADDING		     64u	 /* padding is at most 1/64 of large batches */
-#define REFRESH_SHARE	     16u	 /* refreshes per segment written */
-#define BLOCKS_CUT	     3		 /* partly filled blocks that one step can leave */
-#define DUE_MAX		     (256 << 10) /* backlog above which new work waits */
+#define BATCH_RESERVE_MAX 128u	      /* records; see space_keeps_batch_reserve */
+#define SEGMENTS_USED	  8u	      /* the log may always grow to this many segments */
+#define LIVE_SHARE	  4u	      /* and to this multiple of the live data */
+#define PADDING		  64u	      /* padding is at most 1/64 of large batches */
+#define REFRESH_SHARE	  16u	      /* refreshes per segment written */
+#define BLOCKS_CUT	  3	      /* partly filled blocks that one step can leave */
+#define DUE_MAX		  (256 << 10) /* backlog above which new work waits */
 /* Below this rate compaction waits, since much of the data may yet be overwritten. */
 #define RATE_EARLY (RATE_UNIT / 4 * 3)
 #define RATE_ABOVE 16u /* compact 1/16 faster than necessary */
@@ -341,22 +339,7 @@ void log_init(struct log *l, struct base *base, struct wal *wal, struct store *s
 	log_body_init(l);
 }
 
-/* In a short segment, the reserve would keep most of the segment from being used under load. */
-static bool has_long_segments(const struct log *l)
-{
-	uint64_t records = l->reserve + ACTIONS_MAX + l->batch_reserve;
-
-	return l->base->sb.segment_bytes >= RESERVES_PER_SEGMENT * records * RECORD_BYTES_MAX;
-}
-
 bool space_keeps_batch_reserve(const struct log *l, uint32_t records)
 {
-	uint32_t needed = l->reserve + ACTIONS_MAX + l->batch_reserve + records;
-
-	if (!wal_batches_fit(l->wal, needed))
-		return false;
-	/* The next segment needs a free buffer. Until there is one, the reserve must fit in this.
-	 */
-	return wal_has_free_buffer(l->wal) || !has_long_segments(l) ||
-	       wal_segment_fits(l->wal, needed);
+	return wal_batches_fit(l->wal, l->reserve + ACTIONS_MAX + l->batch_reserve + records);
 }

@@ -498,6 +498,16 @@ static uint64_t raft_beat_ns(const struct raft *r)
 	return r->beat_ns + r->idle_ns;
 }
 
+/*
+ * A leader whose stalled disk has left it no log space can neither send heartbeats nor transfer
+ * leadership. Its followers stand as soon as their promises to it have expired.
+ */
+static bool follows_stalled_leader(const struct raft *r)
+{
+	return r->role == RAFT_FOLLOWER && r->leader < NODES_MAX &&
+	       (r->stalled_disks & raft_bit(r->leader)) != 0;
+}
+
 static void raft_tick(struct raft *r)
 {
 	if (r->failed)
@@ -505,6 +515,8 @@ static void raft_tick(struct raft *r)
 	if (r->conf.witnesses != 0)
 		raft_witness_tick(r);
 	if (r->role != RAFT_LEADER) {
+		if (r->now_ns >= r->protected_ns && follows_stalled_leader(r))
+			raft_peer_down(r, r->leader, r->now_ns);
 		if (r->now_ns >= r->election_at_ns)
 			raft_election_tick(r);
 		return;
@@ -537,6 +549,8 @@ uint64_t raft_deadline_ns(const struct raft *r)
 		ns = min_u64(ns, raft_conf_leaving_ns(r));
 	} else {
 		ns = r->election_at_ns;
+		if (follows_stalled_leader(r))
+			ns = min_u64(ns, r->protected_ns);
 		if (raft_election_asking(r))
 			ns = min_u64(ns, r->retry_ns);
 	}

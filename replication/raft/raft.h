@@ -151,7 +151,10 @@ void raft_set_commit_max(struct raft *r, uint64_t index);
  */
 void raft_set_patience(struct raft *r, uint64_t pause_ns);
 
-/* Names the followers whose disks have stalled. A witness stands in for them without delay. */
+/*
+ * Names the nodes whose disks have stalled. A witness stands in for such a follower without delay,
+ * and such a leader is replaced as soon as it has been silent for election_ns.
+ */
 void raft_set_stalled_disks(struct raft *r, uint8_t nodes);
 
 /*

@@ -10,11 +10,10 @@
 #define MS     1000000ull
 #define SECOND 1000000000ull
 
-#define PAUSE_NS	    (150 * MS)
-#define HICCUP_GAP_NS	    (100 * MS) /* the mean, for each disk */
-#define LIGHT_LOAD_OPS	    3000u
-#define SEGMENT_END_RECORDS 4u /* of the largest size: between one and two blocks */
-#define HICCUP_RUN_NS	    (10 * SECOND)
+#define PAUSE_NS       (150 * MS)
+#define HICCUP_GAP_NS  (100 * MS) /* the mean, for each disk */
+#define LIGHT_LOAD_OPS 3000u
+#define HICCUP_RUN_NS  (10 * SECOND)
 
 enum scenario_fault {
 	STALL_LEADER,	/* the disk of the view service's leader */
@@ -38,7 +37,7 @@ enum scenario_option {
 	RAFT_ONLY = 16,
 	SHARED_ONLY = 32,
 	SEGMENT_END = 64, /* the stall begins when the log needs a new segment */
-	ROUTED = 128,	  /* clients choose their nodes, and the wait of each write counts */
+	FAIL_OVER = 128,  /* clients may leave their nodes, and the wait of each write counts */
 };
 
 static const struct scenario {
@@ -52,7 +51,7 @@ static const struct scenario {
 	{ "leader stalls with full buffers", STALL_LEADER, SHORT_PAUSE, 3, FULL_BUFFERS },
 	{ "follower stalls with full buffers", STALL_FOLLOWER, SHORT_PAUSE, 3, FULL_BUFFERS },
 	{ "follower stalls at the end of a segment", STALL_FOLLOWER, SHORT_PAUSE, 3, SEGMENT_END },
-	{ "leader stalls under clients that fail over", STALL_LEADER, SHORT_PAUSE, 3, ROUTED },
+	{ "leader stalls under clients that fail over", STALL_LEADER, SHORT_PAUSE, 3, FAIL_OVER },
 	{ "leader stalls beside a witness", STALL_LEADER, SHORT_PAUSE, 3, WITNESS },
 	{ "follower stalls beside a witness", STALL_FOLLOWER, SHORT_PAUSE, 3, WITNESS },
 	{ "two of five stall", STALL_TWO, SHORT_PAUSE, 5, 0 },
@@ -119,8 +118,7 @@ static void adapt_plan(struct sim *s)
 		p->worker.wal.batch_bytes_max = WORKER_BATCH_BYTES_MIN;
 		p->value_bytes_max = VALUE_BYTES_MAX;
 	}
-	if (options & ROUTED) {
-		p->routes = true;
+	if (options & FAIL_OVER) {
 		p->any_ppm = 1000000;
 		p->failover_ns = m->pause_max_ns / 2;
 		p->retransmit_ns = p->failover_ns / 7;
@@ -249,16 +247,17 @@ static void pause_machine(struct sim *s)
 	sim_node_pause(s, node, s->now_ns + PAUSE_NS, false);
 }
 
-/* Postpones the fault until two more writes leave the victim's segment too short for a step. */
+/* Postpones the fault until a few more writes leave the victim's segment too short for a step. */
 static bool awaits_segment_end(struct sim *s, struct run *run)
 {
+	uint32_t spare_records = 6 + s->seed % 8; /* of the largest size: two to four blocks */
 	const struct wal *wal;
 
 	if (run->victims == 0)
 		run->victims = choose_victims(s, run->scenario->fault);
 	wal = worker_wal(s->node[__builtin_ctz(run->victims)].worker[0].worker);
 	run->hooks.pause_ns = SIM_NEVER;
-	if (!wal_segment_fits(wal, MEMBERSHIP_RECORDS_MAX + ACTIONS_MAX + SEGMENT_END_RECORDS))
+	if (!wal_segment_fits(wal, ACTIONS_MAX + spare_records))
 		return false;
 	run->hooks.at_ns = run->hooks.pause_ns = s->now_ns + 20 * US;
 	return true;
@@ -310,7 +309,7 @@ static uint64_t longest_pause_ns(const struct sim *s, const struct run *run)
 		bool is_in_window = op->start_ns >= f->at_ns - run->machine->stall_ns &&
 				    op->start_ns < f->at_ns + f->window_ns / 2;
 
-		if ((run->scenario->options & ROUTED) && is_in_window)
+		if ((run->scenario->options & FAIL_OVER) && is_in_window)
 			longest_ns =
 				max_u64(longest_ns, min_u64(op->end_ns, f->end_ns) - op->start_ns);
 		if (op->kind == CHECK_GET || !is_healthy)

@@ -226,11 +226,29 @@ static void leader_serves_if_the_anchor_cannot(void **state)
 	rig_end();
 }
 
+static void silent_stalled_leader_is_replaced_early(void **state)
+{
+	(void)state;
+	start_with_relay(3, true);
+	for (uint8_t n = 0; n < 3; n++) {
+		raft_set_patience(rig.node[n].raft, 2 * ELECTION);
+		raft_set_stalled_disks(rig.node[n].raft, raft_bit(1));
+	}
+	rig_run(ELECTION);
+	rig_isolate(1);
+	rig_run(ELECTION - 2 * HEARTBEAT);
+	assert_int_equal(raft_leader(rig.node[0].raft), 1);
+	rig_run(3 * HEARTBEAT);
+	assert_int_equal(raft_role(rig.node[0].raft), RAFT_LEADER);
+	rig_end();
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(leader_makes_way_for_the_anchor),
 		cmocka_unit_test(leader_serves_if_the_anchor_cannot),
+		cmocka_unit_test(silent_stalled_leader_is_replaced_early),
 		cmocka_unit_test(learner_relays_a_snapshot),
 		cmocka_unit_test(witness_gets_no_write_that_lacks_a_quorum),
 		cmocka_unit_test(witness_relays_across_seals),
