@@ -12,21 +12,26 @@ IS_CLUSTER = "REDIS_CLUSTER" in os.environ
 Client = redis.RedisCluster if IS_CLUSTER else redis.Redis
 
 
+def redis_py_transactions(r):
+    assert r.mset({"{t}a": 1, "{t}b": 2})
+    assert r.pipeline(transaction=True).incr("{t}a").get("{t}b").execute() == [2, b"2"]
+
+    def add(pipe):
+        total = int(pipe.get("{t}a")) + int(pipe.get("{t}b"))
+        pipe.multi()
+        pipe.set("{t}sum", total)
+        for key in "{t}a", "{t}b":
+            pipe.delete(key)
+
+    results = r.transaction(add, "{t}a", "{t}b")
+    assert results[1:] == [1, 1] and r.get("{t}sum") == b"4"
+
+
 def redis_py():
     for protocol, url in zip((2, 3), URLS):
         r = Client.from_url(url, protocol=protocol)
-        assert r.mset({"{t}a": 1, "{t}b": 2})
-        assert r.pipeline(transaction=True).incr("{t}a").get("{t}b").execute() == [2, b"2"]
-
-        def add(pipe):
-            total = int(pipe.get("{t}a")) + int(pipe.get("{t}b"))
-            pipe.multi()
-            pipe.set("{t}sum", total)
-            for key in "{t}a", "{t}b":
-                pipe.delete(key)
-
-        results = r.transaction(add, "{t}a", "{t}b")
-        assert results[1:] == [1, 1] and r.get("{t}sum") == b"4"
+        if not IS_CLUSTER or redis.VERSION >= (6, 2):  # earlier cluster clients lack MULTI
+            redis_py_transactions(r)
         with r.lock("lock", timeout=600) as lock:
             assert not Client.from_url(URLS[2]).lock("lock").acquire(blocking=False)
             assert lock.extend(600) and r.ttl("lock") > 601
