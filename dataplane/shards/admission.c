@@ -381,8 +381,8 @@ void admission_refresh(struct shards *s)
 		limit_joins(s, space != SPACE_OK && !admits_hosted);
 	if (full && !s->base->failed && !can_evict_stale(s) && join_cannot_fit(s))
 		handle_full_shadow(s, &own);
-	if (!s->base->failed && hosted_space_blocks_join(s) && !can_evict_stale(s) &&
-	    s->base->now_ns >= s->shadow_check_ns && !is_replaying(s))
+	if (!s->base->failed && hosted_space_fails_join(s) && !can_evict_stale(s) &&
+	    s->base->now_ns >= s->shadow_check_ns)
 		fail_join(s);
 	s->base->count.space = space;
 	s->key_budget = 0;

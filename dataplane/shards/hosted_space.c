@@ -9,6 +9,7 @@
 #include "replication/core/crc.h"
 #include "replication/replica_inspect.h"
 
+#define SHORTAGE_NS  2000000000ull
 #define RESERVED_MAX (1ull << 48) /* keeps the sums of a malformed catalog from overflowing */
 
 _Static_assert(VALUE_BYTES_MAX / HOSTED_RECORD_BYTES >= HOSTED_MAX,
@@ -135,10 +136,11 @@ void hosted_space_hold(struct shards *s)
 }
 
 /* Half of the margin is spared, so that a node like the members never counts as too small. */
-bool hosted_space_blocks_join(const struct shards *s)
+static bool blocks_join(const struct shards *s)
 {
-	if (s->hosted.held.bytes == 0 ||
-	    !(replica_view(s->base->own[0])->shadows >> s->base->sb.node & 1))
+	bool has_unused_space = s->hosted.held.bytes > s->low_blob;
+
+	if (!has_unused_space || !(replica_view(s->base->own[0])->shadows >> s->base->sb.node & 1))
 		return false;
 	struct store_usage u = store_usage(s->store);
 	uint64_t used =
@@ -158,7 +160,24 @@ bool hosted_space_admits_member(struct shards *s)
 	    !(replica_view(s->base->own[0])->shadows >> s->base->sb.node & 1))
 		return true;
 	hosted_space_housekeep(s); /* the catalog may have just arrived */
-	return !hosted_space_blocks_join(s);
+	return !blocks_join(s);
+}
+
+/* Values in transit also take memory, so a shortage counts only if it outlasts the copying. */
+bool hosted_space_fails_join(struct shards *s)
+{
+	uint64_t reserved = s->hosted.reserved.bytes, now_ns = s->base->now_ns;
+
+	if (!blocks_join(s)) {
+		s->hosted.short_since_ns = 0;
+		return false;
+	}
+	if (reserved - min_u64(reserved, s->base->extra.spill.reserved_bytes) >
+	    store_usage(s->store).blob_bytes)
+		return true;
+	if (s->hosted.short_since_ns == 0 || !shards_joined(s))
+		s->hosted.short_since_ns = now_ns;
+	return now_ns - s->hosted.short_since_ns >= SHORTAGE_NS;
 }
 
 void hosted_space_report(const struct shards *s, struct scan_answer *answer)

@@ -60,6 +60,7 @@ struct shards {
 	struct {
 		struct store_amount reserved;
 		struct store_amount held; /* free memory and keys that other writers may not use */
+		uint64_t short_since_ns;  /* see hosted_space_fails_join */
 	} hosted;
 
 	/* State of the current event. */
@@ -255,10 +256,10 @@ void hosted_space_report(const struct shards *s, struct scan_answer *answer);
 void hosted_space_hold(struct shards *s);
 
 /*
- * Returns whether this shadow lacks the memory to hold the reservation, which the members have. As
- * a member, it would stop all other writes. hosted_space_admits_member is the up-to-date opposite.
+ * A shadow may lack the memory for the reservation, although the members have it. As a member, it
+ * would stop all other writes. It is not admitted meanwhile, and its join fails if that lasts.
  */
-bool hosted_space_blocks_join(const struct shards *s);
+bool hosted_space_fails_join(struct shards *s);
 bool hosted_space_admits_member(struct shards *s);
 
 /* Updates `promised`, and publishes this worker's space while transactions are committing. */

@@ -116,6 +116,8 @@ def mixed(lab, is_down):
     so it stays out instead of stopping the writes."""
     lab.up("--value-bytes", "68MiB")
     jobs, written = lab.create("jobs", "--memory", "64MiB", "--log", "short"), {}
+    if not is_down:  # a Raft member that only restarts does not join again
+        lab.ctl("node", "drain", 2, code=0)
     lab.ctl("lab", "kill", 2, code=0)
     config = Path(lab.dir, "node2", "node.toml")
     config.write_text(config.read_text().replace("spill = true", "spill = false"))
@@ -125,6 +127,8 @@ def mixed(lab, is_down):
         lab.ctl("hosted", "snapshot", "jobs", code=0)
         expect(write(jobs, range(150), written, 60), "two nodes accept the overwrites")
     lab.ctl("lab", "start", 2, "--wait", "5s")
+    if not is_down:
+        lab.ctl("node", "undrain", 2, "--wait", "5s")
     fix = until(lambda: re.search(r"cairnctl (config set storage\.spill=true --node 2)",
                                   lab.ctl("api", "/v1/status", *lab.socket(2)).out), 60, "the fix")
     if not is_down:
