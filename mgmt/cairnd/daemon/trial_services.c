@@ -45,11 +45,10 @@ const char *trial_services_missing(const struct trial_services *before, const st
 {
 	const struct hosted_catalog *catalog = &view->hosted->catalog;
 
-	if (!view->redis->node_serves)
+	/* Listeners may wait for their first user, who is often created after such a change. */
+	if (!view->redis->node_serves || view->redis->trouble.id == PROBLEM_REDIS_NO_USERS)
 		return NULL;
-	/* A listener that waits for its first user is fine, because creating one needs it. */
-	if (before->gateway && config_has_redis(view->config) && !redis_is_healthy(view->redis) &&
-	    view->redis->trouble.id != PROBLEM_REDIS_NO_USERS)
+	if (before->gateway && config_has_redis(view->config) && !redis_is_healthy(view->redis))
 		return "the Redis gateway";
 	for (uint32_t i = 0; i < catalog->count; i++)
 		if (catalog->database[i].phase == HOSTED_READY &&
