@@ -37,7 +37,15 @@ if not meson.is_cross_build() and get_option('b_sanitize') == 'none'
     args: [files('../smoke/cluster/offload.py'), meson.project_build_root(), 'upgrade'],
     suite: ['smoke', 'upgrade'], is_parallel: false, timeout: 300,
     depends: [upgrade_programs, cairn_bench])
-  foreach name, words : {'short': ['short']}
+  # These tests of the previous release use the commands, settings and JSON that scripts rely on.
+  foreach name, words : {
+    'commands': ['smoke_bad_input', 'smoke_capacity', 'smoke_claims', 'smoke_cluster',
+      'smoke_health_checks', 'smoke_keys', 'smoke_limits', 'smoke_memory', 'smoke_mistakes',
+      'smoke_operators', 'smoke_remote_short', 'smoke_settings', 'smoke_supervised',
+      'smoke_targets'],
+    'clients': ['smoke_backup_short', 'smoke_encrypted_backups', 'smoke_leases_short',
+      'smoke_locks', 'redis_first_use'],
+    'services': ['hosted_backup_sources_hermes_redis', 'operator_access', 'redis_addresses']}
     test('previous_' + name, python,
       args: [files('previous_tests.py'), meson.project_build_root(), words],
       suite: ['smoke', 'previous'], is_parallel: false, timeout: 2400, depends: product)
