@@ -152,7 +152,7 @@ class EtcdCluster(Etcd):
 
     def leader(self):
         for status in self.statuses():
-            if status["Status"]["leader"] == status["Status"]["header"]["member_id"]:
+            if status["Status"].get("leader") == status["Status"]["header"]["member_id"]:
                 return self.endpoints().split(",").index(status["Endpoint"])
         return None
 
