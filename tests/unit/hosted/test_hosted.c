@@ -130,6 +130,26 @@ static void space_is_reported_and_guarded(void **state)
 	expect_warning(&view, "CAIRN-0192");
 }
 
+static void cluster_ports_are_taken(void **state)
+{
+	(void)state;
+	configure("[redis]\nlisten = \"0.0.0.0:6379\"\n");
+	assert_null(hosted_port_rival(&config, 1));
+	config.redis_tls_listen = (struct config_endpoint) { .port = 6380 };
+	config.redis_cluster_port = 7000;
+	config.redis_cluster_tls_port = 7100;
+	for (uint16_t i = 0; i < 3; i++) {
+		assert_string_equal(hosted_port_rival(&config, 7000 + i), "redis.cluster_port");
+		assert_string_equal(hosted_port_rival(&config, 7100 + i), "redis.cluster_tls_port");
+	}
+	assert_null(hosted_port_rival(&config, 6999));
+	assert_null(hosted_port_rival(&config, 7003));
+	configure(
+		"[redis]\nlisten = \"10.0.0.3:6379\"\ncluster_port = 7000\n"
+		"[hosted]\nlisten = \"10.0.0.4\"\n");
+	assert_null(hosted_port_rival(&config, 7000));
+}
+
 /* A node of release 0.2.0 sends a summary that ends with zeros. */
 static void an_older_node_is_not_supported(void **state)
 {
@@ -158,6 +178,7 @@ int main(void)
 		cmocka_unit_test(malformed_catalogs_are_rejected),
 		cmocka_unit_test(addresses_follow_the_gateway),
 		cmocka_unit_test(space_is_reported_and_guarded),
+		cmocka_unit_test(cluster_ports_are_taken),
 		cmocka_unit_test(an_older_node_is_not_supported),
 	};
 
