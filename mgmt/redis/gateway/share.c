@@ -60,3 +60,8 @@ bool share_admits(struct request *r)
 			return reply_error(&r->reply, SHARE_CROSS_SLOT);
 	return share_has_slot(&r->connection->share, slot) || redirect(r, slot);
 }
+
+bool share_has_redirected(const struct request *r)
+{
+	return text_begins(buffer_text(&r->reply.out), text_of("-MOVED "));
+}

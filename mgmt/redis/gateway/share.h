@@ -55,4 +55,7 @@ int32_t share_request_slot(const struct request *r);
 /* Check a request on a cluster port. Returns false with the error MOVED or CROSSSLOT. */
 bool share_admits(struct request *r);
 
+/* Return true if share_admits() has replied MOVED to the request. */
+bool share_has_redirected(const struct request *r);
+
 #endif

@@ -112,6 +112,14 @@ static void other_slots_are_redirected(void **state)
 	talk(&port[0], "get c", "-MOVED 7365 one:7101");
 }
 
+/* The client repeats the WATCH at another port, and later reuses this connection. */
+static void a_redirected_watch_does_not_abort_the_next_transaction(void **state)
+{
+	(void)state;
+	talk(&port[0], "watch c;multi;set b 1;exec", "-MOVED;+OK;+QUEUED;*1 +OK");
+	talk(&port[0], "watch b f;multi;set b 2;exec", "-CROSSSLOT;+OK;+QUEUED;*-1");
+}
+
 static void a_lost_share_moves_and_its_ports_keep_their_slots(void **state)
 {
 	(void)state;
@@ -326,6 +334,7 @@ int main(void)
 		cmocka_unit_test(shares_cover_every_slot_once),
 		cmocka_unit_test(every_set_of_nodes_is_loaded_evenly),
 		PORT_TEST(other_slots_are_redirected),
+		PORT_TEST(a_redirected_watch_does_not_abort_the_next_transaction),
 		PORT_TEST(a_lost_share_moves_and_its_ports_keep_their_slots),
 		PORT_TEST(a_node_with_other_shares_is_not_listed),
 		PORT_TEST(a_gateway_without_a_current_table_names_itself),

@@ -85,7 +85,8 @@ void transaction_refused(struct request *r)
 	t->is_refused |= t->is_open;
 	if (serve == transaction_exec)
 		transaction_clear(t);
-	if (serve == transaction_watch)
+	/* After MOVED, the client runs this transaction on another connection. */
+	if (serve == transaction_watch && !share_has_redirected(r))
 		t->is_lost = true;
 }
 
