@@ -166,7 +166,7 @@ static void read_ahead(struct cairn_scan *s)
 		struct client_op op = { .type = WIRE_GET,
 					.server = s->server,
 					.any = true,
-					.undecided = read_mode(s),
+					.undecided = (uint8_t)read_mode(s),
 					.key = s->item[i].key,
 					.key_bytes = s->item[i].key_bytes };
 
