@@ -25,6 +25,7 @@ struct salvage_raft {
 	uint64_t copied_from;	/* a received snapshot skipped the entries from here on, or 0 */
 	uint64_t copied_to;	/* a received snapshot that no new entry has followed, or 0 */
 	uint64_t committed_to;	/* `applied` before the end of the log was executed */
+	uint64_t sessions_from; /* an earlier recovery discarded all sessions here, or 0 */
 	struct raft_entry committed; /* the last applied entry whose term is known; no data */
 	uint32_t term, sealed_term, snapshot_term;
 	struct salvage_txn *group; /* of the last entry that was applied, or NULL */

@@ -141,6 +141,18 @@ static void redo(struct salvage_replica *r, const struct raft_entry *entry,
 static bool is_complete(const struct salvage_replica *r, const struct raft_entry *write,
 			const struct salvage_raft *newest);
 
+/*
+ * A node skips a request whose sender had not seen the last recovery, because the request may have
+ * been executed before it (judge in raft_shard/apply.c).
+ */
+static bool predates_sessions(const struct salvage_raft *raft, const struct raft_entry *entry,
+			      const struct offline_command *c)
+{
+	bool has_session = c->request_id.client != 0 && !c->is_grouped;
+
+	return has_session && entry->index - c->age < raft->sessions_from;
+}
+
 /* The entry belongs to the log `newest`, or to the replica's own if that is NULL. */
 static void execute(struct salvage_replica *r, const struct raft_entry *entry,
 		    const struct salvage_raft *newest)
@@ -157,7 +169,8 @@ static void execute(struct salvage_replica *r, const struct raft_entry *entry,
 		return;
 	note_write(r, &c, entry->index);
 	old = salvage_keys_find(r, c.key, c.key_bytes);
-	is_retry = !note_request(r, c.request_id, entry->index);
+	is_retry = predates_sessions(&r->raft, entry, &c) ||
+		   !note_request(r, c.request_id, entry->index);
 	if (old && old->ts.version >= entry->index)
 		return;
 	if (old)
@@ -365,6 +378,13 @@ static void replay_snapshot(struct salvage_raft *raft, const struct raft_entry *
 	log_terms_add(&raft->terms, e->index, e->term);
 }
 
+/* An eviction drops a session that was last used earlier. Only a recovery drops at `applied`. */
+static void note_dropped_sessions(struct salvage_raft *raft, uint64_t applied, uint64_t dropped)
+{
+	if (dropped == applied)
+		raft->sessions_from = dropped;
+}
+
 static void replay_user(struct salvage_replica *r, const struct record *record,
 			const struct raft_entry *e)
 {
@@ -380,6 +400,8 @@ static void replay_user(struct salvage_replica *r, const struct record *record,
 		if (r->source->scan.sb.format == SUPERBLOCK_FORMAT_GROW &&
 		    e->bytes == RAFT_SHARD_END_BYTES)
 			apply_to(r, load_u64(e->data + 16), NULL);
+		if (e->bytes >= RAFT_SHARD_END_BYTES_SHORT)
+			note_dropped_sessions(&r->raft, e->index, load_u64(e->data + 8));
 		r->raft.erased = false;
 		skip_to_snapshot(&r->raft, e->index);
 	}
@@ -405,6 +427,9 @@ void salvage_raft_replay(struct salvage_replica *r, const struct record *record)
 	} else if (record->kind == RECORD_STATE && record->value_bytes >= 8) {
 		r->raft.erased = raft_shard_state_is_void(record->value, record->value_bytes);
 		catch_up(r, load_u64(record->value));
+		if (record->value_bytes >= 24)
+			note_dropped_sessions(&r->raft, load_u64(record->value),
+					      load_u64(record->value + 16));
 	} else if (record->kind == RECORD_RESET) {
 		r->raft.erased = true;
 	}
