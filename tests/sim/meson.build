@@ -236,7 +236,7 @@ if not meson.is_cross_build()
   # The only data that survives is on a node that knows of its own removal.
   test('sim_removed_survivor', cairn_sim, suite: 'sim', args: ['--seed', '2930617519'])
   # A salvage must skip the requests that the node skipped because of an earlier recovery.
-  test('sim_salvage_after_recovery', cairn_sim, suite: 'sim', args: ['--seed', '3028051852'])
+  test('sim_salvage_skipped_request', cairn_sim, suite: 'sim', args: ['--seed', '3028051852'])
   # The data outgrows a removed node that still receives Raft entries. Its removal must finish.
   test('sim_outgrown_after_removal', cairn_sim, suite: 'sim', args: ['--seed', '2930618920'])
   # Abandoned uploads take the memory that a nearly full Hermes member needs for an INV.
