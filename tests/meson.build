@@ -256,6 +256,8 @@ unit_tests = [
   {'name': 'service_survivors', 'deps': [survivor_dep, dataplane_core_dep, sim_disk_dep], 'rigs': ['service']},
   {'name': 'salvage', 'deps': [survivor_dep, dataplane_core_dep, sim_disk_dep],
     'rigs': ['service', 'salvage']},
+  {'name': 'salvage_sessions', 'deps': [survivor_dep, dataplane_core_dep, sim_disk_dep],
+    'rigs': ['service', 'salvage']},
   {'name': 'salvage_conflicts', 'deps': [survivor_dep, dataplane_core_dep, sim_disk_dep],
     'rigs': ['service', 'salvage']},
   {'name': 'service_pruning', 'deps': worker_deps, 'rigs': ['service']},

@@ -11,6 +11,7 @@
 #include "replication/raft_shard/group.h"
 #include "replication/raft_shard/lock_wait.h"
 #include "replication/raft_shard/raft_shard_priv.h"
+#include "replication/raft_shard/verdict.h"
 
 #define BLOCKED_MAX_NS 10000000000ull /* longer than two sweeps of the largest store */
 #define VALUE_UNKNOWN  1u	      /* in entry.outcome, like RAFT_SHARD_STAYED_ABSENT */
@@ -129,12 +130,6 @@ bool shard_apply_decode(const uint8_t *data, uint32_t bytes, struct command *ret
 
 /* ---- sessions -------------------------------------------------------------------------------- */
 
-/* seen_of: the index whose low half the command carries: at most 2^32 entries before its own. */
-static uint64_t seen_of(const struct command *c, uint64_t index)
-{
-	return index - (uint32_t)((uint32_t)index - c->seen);
-}
-
 struct session_outcome *shard_apply_outcome(struct raft_shard *rs, struct request_id request_id,
 					    bool *ret_old)
 {
@@ -144,20 +139,6 @@ struct session_outcome *shard_apply_outcome(struct raft_shard *rs, struct reques
 
 	*ret_old = o && o->request > request_id.request;
 	return o && o->request == request_id.request && o->fate != OUTCOME_NONE ? o : NULL;
-}
-
-/* slot_for: where session_open will put a new session. */
-static uint32_t slot_for(const struct session_table *t)
-{
-	uint32_t oldest = 0;
-
-	for (uint32_t i = 0; i < t->count; i++) {
-		if (t->list[i].client == 0)
-			return i;
-		if (t->list[i].used_ns < t->list[oldest].used_ns)
-			oldest = i;
-	}
-	return oldest;
 }
 
 /* keep_here: what a session that makes room knew stays known at this node (r->sessions). */
@@ -175,60 +156,32 @@ static void keep_here(struct replica *r, const struct session *victim)
 static struct session *make_session(struct replica *r, const struct command *c, uint64_t index)
 {
 	struct raft_shard *rs = raft_shard_of(r);
-	uint32_t slot = slot_for(&rs->sessions);
-	uint64_t victim = rs->sessions.list[slot].client;
-	uint64_t first = c->request_id.request - (c->back < c->request_id.request ? c->back : 0);
+	uint32_t slot = verdict_next_slot(&rs->sessions);
+	bool evicts = rs->sessions.list[slot].client != 0;
 	struct session *s;
-	bool evicted;
 
 	snapshot_send_touch(rs, slot);
-	if (victim != 0) {
+	if (evicts) {
 		keep_here(r, &rs->sessions.list[slot]);
-		rs->dropped = max_u64(rs->dropped, rs->sessions.list[slot].used_ns);
 		r->counters.sessions_evicted++;
 	}
-	s = session_open(&rs->sessions, c->request_id.client, first, index, &evicted);
-	must(s && (uint32_t)(s - rs->sessions.list) == slot && evicted == (victim != 0));
-	s->id = index;
+	s = verdict_open_session(&rs->sessions, &rs->dropped, c, index);
 	if (rs->started)
-		effects_note_session(rs, index, s, victim != 0);
+		effects_note_session(rs, index, s, evicts);
 	return s;
 }
 
-static bool table_full(const struct session_table *t)
-{
-	return t->list[slot_for(t)].client != 0;
-}
-
-enum verdict {
-	VERDICT_RUN,	   /* first time; *ret_outcome: where its outcome goes */
-	VERDICT_KNOWN,	   /* *ret_outcome is what became of it */
-	VERDICT_FORGOTTEN, /* may have been executed and forgotten: never again */
-};
-
 /*
- * judge: has this request been here before? The table remembers all that was executed for a client
- * since its session was made. Whoever asked for the entry had no answer to it as of `seen`, and
- * knew a session with the client from after whatever was dropped of it by then, and the first
- * request not used at that time. So what was executed and forgotten was executed after `seen`, by
- * a session used after it; if none that was used since has had to make room, a client without a
- * session has executed nothing from that first one on. (Whether one has made room since is not the
- * question: with a full table every new client makes one, and a node a step behind the leader
- * would answer its own new clients EVICTED.) It rests on two things beside: the node asked knows
- * whether it has applied the request before, for longer than this table (request.c, fresh), or says
- * that it does not, OLD; and that is refused by a session that has a floor, which may be from
- * before.
+ * Decides whether to execute the command (verdict.h), and creates its session if necessary. Unless
+ * the verdict is VERDICT_FORGOTTEN, *ret_outcome is the slot for the request's outcome.
  */
 static enum verdict judge(struct replica *r, const struct command *c, uint64_t index,
 			  struct session_outcome **ret_outcome)
 {
 	struct raft_shard *rs = raft_shard_of(r);
 	struct session_table *t = &rs->sessions;
-	uint64_t request = c->request_id.request;
-	uint64_t seen = seen_of(c, index);
-	struct session_outcome *o;
+	enum verdict verdict;
 	struct session *s;
-	bool since_then;
 
 	if (command_is_group_write(c)) {
 		*ret_outcome = &rs->group.outcome;
@@ -236,28 +189,15 @@ static enum verdict judge(struct replica *r, const struct command *c, uint64_t i
 		return rs->group.is_complete ? VERDICT_RUN : VERDICT_KNOWN;
 	}
 	s = session_of(t, c->request_id.client);
-	since_then = s && s->id <= seen;
-	*ret_outcome = NULL;
-	if (s) {
+	if (s)
 		snapshot_send_touch(rs, (uint32_t)(s - t->list));
-		s->used_ns = index;
-		o = *ret_outcome = session_outcome_of(t, s, request);
-		if (o->request == request && o->fate != OUTCOME_NONE)
-			return VERDICT_KNOWN;
-		if (o->request > request)
-			return VERDICT_FORGOTTEN;
-	}
-	if (!since_then && rs->dropped > seen)
-		return VERDICT_FORGOTTEN;
-	if (!s) {
-		if ((c->flags & RAFT_SHARD_BELOW) && (!t->complete || table_full(t)))
-			return VERDICT_FORGOTTEN;
+	verdict = verdict_judge(t, rs->dropped, s, c, index);
+	if (verdict == VERDICT_NEW_CLIENT) {
 		s = make_session(r, c, index);
-		*ret_outcome = session_outcome_of(t, s, request);
+		verdict = verdict_by_floor(s, c);
 	}
-	if (request < s->floor || (s->floor != 0 && (c->flags & RAFT_SHARD_OLD)))
-		return VERDICT_FORGOTTEN;
-	return VERDICT_RUN;
+	*ret_outcome = s ? session_outcome_of(t, s, c->request_id.request) : NULL;
+	return verdict;
 }
 
 bool shard_apply_result(const struct session_outcome *o, struct wire_message *ret_result)

@@ -117,10 +117,8 @@ void effects_discard(struct raft_shard *rs)
 
 /* ---- recovery -------------------------------------------------------------------------------- */
 
-bool effects_replay_begin(struct raft_shard *rs, const struct raft_entry *e)
+bool effects_replay_begin(struct effects_replay *p, const struct raft_entry *e)
 {
-	struct effects_replay *p = &rs->replay;
-
 	if (e->bytes < HEADER_BYTES || (e->bytes - HEADER_BYTES) % EXCEPTION_BYTES != 0)
 		return false;
 	*p = (struct effects_replay) { .first = load_u64(e->data),
@@ -155,21 +153,21 @@ bool effects_replay_writes(const struct raft_shard *rs, uint64_t index)
 }
 
 /* Recreates a session in its original slot, replacing any session there. */
-static struct session *put_session(struct raft_shard *rs, uint64_t client, uint32_t slot,
+static struct session *put_session(struct session_table *t, uint64_t client, uint32_t slot,
 				   uint64_t index, uint64_t floor)
 {
-	struct session *s = session_put(&rs->sessions, slot, client);
+	struct session *s = session_put(t, slot, client);
 
 	s->id = index;
 	s->floor = floor;
 	return s;
 }
 
-void effects_replay(struct replica *r, const struct command *c, struct entry *e, uint64_t index)
+struct effects_result effects_replay_sessions(struct effects_replay *p, struct session_table *t,
+					      uint64_t *dropped, const struct command *c,
+					      uint64_t index)
 {
-	struct raft_shard *rs = raft_shard_of(r);
-	struct session *s =
-		command_is_group_write(c) ? NULL : session_of(&rs->sessions, c->request_id.client);
+	struct session *s = command_is_group_write(c) ? NULL : session_of(t, c->request_id.client);
 	struct session_outcome o = { .request = c->request_id.request,
 				     .key = index,
 				     .ts = { index, RAFT_SHARD_WRITER },
@@ -177,7 +175,7 @@ void effects_replay(struct replica *r, const struct command *c, struct entry *e,
 	bool skipped = false, forgotten = false, logged = false;
 	const uint8_t *exception;
 
-	while ((exception = next_exception(&rs->replay, index)) != NULL) {
+	while ((exception = next_exception(p, index)) != NULL) {
 		uint32_t small = load_u32(exception + 4);
 		uint64_t large = load_u64(exception + 8);
 
@@ -205,25 +203,35 @@ void effects_replay(struct replica *r, const struct command *c, struct entry *e,
 			forgotten = load_u16(exception + 2) == EFFECT_FORGOTTEN;
 			break;
 		case EFFECT_SESSION:
-			s = put_session(rs, c->request_id.client, small % rs->sessions.count, index,
-					large);
+			s = put_session(t, c->request_id.client, small % t->count, index, large);
 			break;
 		case EFFECT_DROPPED:
-			rs->dropped = large;
-			rs->sessions.complete = false;
+			*dropped = large;
+			t->complete = false;
 			break;
 		}
 	}
-	if (!skipped && !logged && o.fate == OUTCOME_DONE && o.status == STATUS_OK)
-		shard_apply_known(e, c, index, o.number);
 	/* If the session is missing, a checkpoint later in the log restores it. */
-	if (!s)
-		return;
-	s->used_ns = index;
-	if (forgotten)
-		session_forget(&rs->sessions, s, o.request);
-	else if (!skipped)
-		*session_outcome_of(&rs->sessions, s, o.request) = o;
+	if (s)
+		s->used_ns = index;
+	if (s && forgotten)
+		session_forget(t, s, o.request);
+	else if (s && !skipped)
+		*session_outcome_of(t, s, o.request) = o;
+
+	const bool succeeded = !skipped && o.fate == OUTCOME_DONE && o.status == STATUS_OK;
+
+	return (struct effects_result) { .writes = succeeded && !logged, .number = o.number };
+}
+
+void effects_replay(struct replica *r, const struct command *c, struct entry *e, uint64_t index)
+{
+	struct raft_shard *rs = raft_shard_of(r);
+	const struct effects_result result =
+		effects_replay_sessions(&rs->replay, &rs->sessions, &rs->dropped, c, index);
+
+	if (result.writes)
+		shard_apply_known(e, c, index, result.number);
 }
 
 enum offline_effect effects_lookup(const struct raft_entry *effects, uint64_t index,

@@ -27,10 +27,20 @@ void effects_log(struct replica *r, struct actions *a);
 /* Discards unlogged effects. The next record starts after the applied index. */
 void effects_discard(struct raft_shard *rs);
 /* Starts replaying an effects record. Returns false if the record is malformed. */
-bool effects_replay_begin(struct raft_shard *rs, const struct raft_entry *e);
+bool effects_replay_begin(struct effects_replay *p, const struct raft_entry *e);
 
 /* Whether the entry wrote a value or a tombstone. */
 bool effects_replay_writes(const struct raft_shard *rs, uint64_t index);
+
+struct effects_result {
+	bool writes;	/* the entry changed its key, which has no record of its own */
+	int64_t number; /* the result of an addition */
+};
+
+/* Repeats what the entry did to the session table and to `dropped` (verdict.h). */
+struct effects_result effects_replay_sessions(struct effects_replay *p, struct session_table *t,
+					      uint64_t *dropped, const struct command *c,
+					      uint64_t index);
 
 /* Applies an entry with the result that the record states. */
 void effects_replay(struct replica *r, const struct command *c, struct entry *e, uint64_t index);

@@ -27,7 +27,6 @@ bool offline_decode(const struct raft_entry *entry, struct offline_command *ret_
 	*ret_command = (struct offline_command) {
 		.key = c.key,
 		.key_bytes = c.key_bytes,
-		.request_id = c.type == WIRE_EXPIRE ? (struct request_id) { 0 } : c.request_id,
 		.age = (uint32_t)entry->index - c.seen,
 		.is_grouped = command_is_group_write(&c),
 		.ends_group = command_is_group_result(&c),
@@ -62,18 +61,6 @@ enum offline_effect offline_redo(const struct raft_entry *entry, const struct ra
 	if (effect == OFFLINE_WRITTEN)
 		edit_redo(&edit, ret_result);
 	return effect;
-}
-
-bool offline_outcome(const uint8_t *pack, uint32_t bytes, uint32_t i, struct request_id *ret_id,
-		     uint64_t *ret_version)
-{
-	const uint32_t at = PACK_HEAD + i * PACK_ONE;
-
-	if (at + PACK_ONE > bytes)
-		return false;
-	*ret_id = (struct request_id) { load_u64(pack), load_u64(pack + at) };
-	*ret_version = load_u64(pack + at + 8);
-	return true;
 }
 
 struct op_ts offline_timestamp(uint64_t index)

@@ -9,7 +9,6 @@
 struct offline_command {
 	const uint8_t *key;
 	uint16_t key_bytes;
-	struct request_id request_id; /* no client in an expiry or a group's write */
 	uint32_t age;	 /* entries appended between the request's submission and this entry */
 	bool is_grouped; /* it takes effect only if its group is complete */
 	bool ends_group; /* a result; like a write's, its `age` leads to before the group */
@@ -38,10 +37,6 @@ enum offline_effect {
 /* offline_redo: what the entry did, according to an effects record that covers its index. */
 enum offline_effect offline_redo(const struct raft_entry *entry, const struct raft_entry *effects,
 				 struct edit_result *ret_result);
-
-/* offline_outcome: the i-th request in a packed session, and its version. False after the last. */
-bool offline_outcome(const uint8_t *pack, uint32_t bytes, uint32_t i, struct request_id *ret_id,
-		     uint64_t *ret_version);
 
 /* offline_timestamp: the timestamp of a value written by the entry at this index. */
 struct op_ts offline_timestamp(uint64_t index);

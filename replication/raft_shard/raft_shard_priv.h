@@ -475,6 +475,8 @@ void snapshot_receive_on_walk(struct replica *r, const struct event *ev, struct 
 void snapshot_receive_recover(struct replica *r, const struct raft_record *record);
 /* snapshot_receive_unpack: one outcome of a pack, PACK_ONE bytes. */
 void snapshot_receive_unpack(struct session_table *t, const struct session *s, const uint8_t *in);
+/* Adds a snapshot's pack to the table. Returns false if it is malformed or does not fit. */
+bool snapshot_receive_session(struct session_table *t, const uint8_t *in, uint32_t bytes);
 
 /* ---- snapshot_send.c ------------------------------------------------------------------------- */
 

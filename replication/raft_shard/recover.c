@@ -36,7 +36,7 @@ static uint64_t replay_limit(struct raft_shard *rs, const struct raft_record *re
 		return min_u64(e->index, raft_last(rs->raft));
 	if (e->term != RAFT_SHARD_RECORD_EFFECTS)
 		return 0;
-	if (!effects_replay_begin(rs, e))
+	if (!effects_replay_begin(&rs->replay, e))
 		return 0;
 	jump_to(rs, max_u64(rs->replay.first - 1, min_u64(raft_base(rs->raft), e->index)));
 	return min_u64(e->index, raft_last(rs->raft));
@@ -330,15 +330,22 @@ static bool recover_state(struct replica *r, const uint8_t *data, uint32_t bytes
 	rs->pruned_input = (data[24] & STATE_HARMLESS) == 0;
 	jump_to(rs, load_u64(data));
 	r->floor = load_u64(data + 8);
-	rs->dropped = load_u64(data + 16);
-	rs->sessions.complete = (data[24] & STATE_COMPLETE) != 0;
+	shard_recover_evictions(&rs->sessions, &rs->dropped, data, bytes);
 	raft_recover_restated(rs->raft);
 	return true;
 }
 
-static bool recover_session(struct replica *r, const uint8_t *data, uint32_t bytes)
+void shard_recover_evictions(struct session_table *t, uint64_t *ret_dropped, const uint8_t *state,
+			     uint32_t bytes)
 {
-	struct session_table *t = &raft_shard_of(r)->sessions;
+	if (bytes != STATE_BYTES)
+		return;
+	*ret_dropped = load_u64(state + 16);
+	t->complete = (state[24] & STATE_COMPLETE) != 0;
+}
+
+bool shard_recover_session(struct session_table *t, const uint8_t *data, uint32_t bytes)
+{
 	struct session *s;
 
 	if (bytes < PACK_HEAD || (bytes - PACK_HEAD) % PACK_ONE != 0 || load_u64(data) == 0 ||
@@ -400,7 +407,7 @@ struct recover_result raft_shard_recover(struct replica *r, const struct recover
 		out.malformed = !recover_state(r, m->value, m->value_bytes, in->goes_on);
 		break;
 	case RECOVER_SESSION:
-		out.malformed = !recover_session(r, m->value, m->value_bytes);
+		out.malformed = !shard_recover_session(&rs->sessions, m->value, m->value_bytes);
 		break;
 	case RECOVER_END:
 		/*

@@ -36,10 +36,8 @@ void snapshot_receive_unpack(struct session_table *t, const struct session *s, c
 	};
 }
 
-/* unpack: into the stage. False: malformed. */
-static bool unpack(struct raft_shard *rs, const uint8_t *in, uint32_t bytes)
+bool snapshot_receive_session(struct session_table *t, const uint8_t *in, uint32_t bytes)
 {
-	struct session_table *t = &rs->stage;
 	struct session *s;
 	bool evicted;
 
@@ -55,9 +53,17 @@ static bool unpack(struct raft_shard *rs, const uint8_t *in, uint32_t bytes)
 	s->floor = load_u64(in + 8);
 	s->used_ns = load_u64(in + 16);
 	s->id = load_u64(in + 24);
-	rs->stage_dropped = load_u64(in + 32);
 	for (uint32_t at = PACK_HEAD; at < bytes; at += PACK_ONE)
 		snapshot_receive_unpack(t, s, in + at);
+	return true;
+}
+
+/* unpack: into the stage. False: malformed. */
+static bool unpack(struct raft_shard *rs, const uint8_t *in, uint32_t bytes)
+{
+	if (!snapshot_receive_session(&rs->stage, in, bytes))
+		return false;
+	rs->stage_dropped = load_u64(in + 32);
 	return true;
 }
 

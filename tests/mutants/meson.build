@@ -85,7 +85,7 @@ mutant_units = ['bundle', 'judge', 'feed', 'replicated_log', 'log_writer',
   'tombstone', 'trace', 'view', 'wal', 'wal_ring', 'wal_unreadable', 'worker',
   'worker_body', 'worker_fetch', 'worker_spill',
   'worker_clients', 'worker_life', 'worker_ring', 'worker_wait', 'push',
-  'local_reads', 'local_store', 'store_reader', 'salvage_conflicts',
+  'local_reads', 'local_store', 'store_reader', 'salvage_conflicts', 'salvage_sessions',
 ]
 backup_rules = files('../../mgmt/backup/destination/catalog.c',
   '../../mgmt/backup/destination/plan.c', '../../mgmt/backup/destination/policy.c')
@@ -123,8 +123,8 @@ foreach name : mutant_units
     link_args: '-Wl,--wrap=main', override_options: unit_options,
     c_args: '-DSOURCE_ROOT="' + repo_dir + '"', dependencies: [mutant_dep, cmocka_dep,
       liburing_dep, dependency('threads'), name in ['slow', 'trace'] ? telemetry_dep : [],
-      name in ['key_sync', 'local_store', 'salvage', 'salvage_conflicts', 'service_survivors',
-        'survivor'] ? mgmt_after_dep : []])
+      name in ['key_sync', 'local_store', 'salvage', 'salvage_conflicts', 'salvage_sessions',
+        'service_survivors', 'survivor'] ? mgmt_after_dep : []])
 endforeach
 # The gateway tests use the unpatched core that libcairn contains.
 redis_patched_sources = files('../../mgmt/redis/store/queue.c',

@@ -115,12 +115,9 @@ static bool salvage(struct sim *s, uint8_t node, uint8_t sources)
 	struct sim_salvage job = { .sources = logs,
 				   .initial = &s->service.first,
 				   .log_bytes = sim_log_bytes(s, node),
+				   .tables = &s->plan.worker,
 				   .options = &s->plan.disk };
 
-	/* The tool derives which Raft entries were skipped from the size of the session table. */
-	if (sim_is_raft(s) && (s->plan.worker.sessions_max < SIM_SALVAGE_SESSIONS ||
-			       s->plan.worker.session_window < SESSION_WINDOW))
-		return false;
 	for (uint8_t n = 0; n < s->plan.nodes; n++)
 		if (s->node[n].corrupt && !s->node[n].lost_state && sim_view_holds(s, n))
 			sources |= sim_bit(n);
@@ -216,6 +213,7 @@ static bool force(struct sim *s, uint8_t node, bool salvages)
 				   .source_count = 1,
 				   .initial = &s->service.first,
 				   .log_bytes = sim_log_bytes(s, node),
+				   .tables = &s->plan.worker,
 				   .accepts_loss = true,
 				   .options = &s->plan.disk };
 	struct rng rng = rng_make(s->seed, 85);

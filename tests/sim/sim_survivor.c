@@ -222,7 +222,7 @@ bool sim_survivor_salvage(const struct sim_logs *own, const struct sim_salvage *
 	bool merged;
 
 	must(superblock_read(sim_disk_reader(own->disk[0]), chunk, &sb) == 0);
-	salvage = salvage_create(&sb);
+	salvage = salvage_create(&sb, job->tables);
 	merged = merge_sources(salvage, job);
 	for (uint16_t i = 0; merged && i < own->count; i++)
 		write_log(salvage, i, own->disk[i], job, rng_mix(sb.disk_id + i + 1));

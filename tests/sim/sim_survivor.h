@@ -50,6 +50,7 @@ struct sim_salvage {
 	uint32_t source_count;
 	const struct membership_state *initial; /* the membership at bootstrap */
 	uint64_t log_bytes;			/* the configured size of a log */
+	const struct worker_config *tables;
 	bool accepts_loss;			/* keys may be missing or outdated */
 	const struct sim_disk_options *options; /* of the new disks */
 };

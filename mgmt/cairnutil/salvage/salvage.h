@@ -13,6 +13,7 @@
 
 #include <stdio.h>
 
+#include "dataplane/base/config.h"
 #include "replication/membership/membership.h"
 #include "storage/superblock.h"
 
@@ -31,8 +32,11 @@ struct salvage_summary {
 	const char *foreign;	    /* path of a log from a separate bootstrap, or NULL */
 };
 
-/* salvage_create: `own` is a superblock of the node that will receive the result. */
-struct salvage *salvage_create(const struct superblock *own);
+/*
+ * salvage_create: `own` is a superblock of the node that will receive the result. `tables` gives
+ * the size of the nodes' session tables, which decides when a Raft shard evicts a session.
+ */
+struct salvage *salvage_create(const struct superblock *own, const struct worker_config *tables);
 void salvage_destroy(struct salvage *s);
 
 /*

@@ -25,8 +25,8 @@ struct salvage_raft {
 	uint64_t copied_from;	/* a received snapshot skipped the entries from here on, or 0 */
 	uint64_t copied_to;	/* a received snapshot that no new entry has followed, or 0 */
 	uint64_t committed_to;	/* `applied` before the end of the log was executed */
-	uint64_t sessions_from; /* an earlier recovery discarded all sessions here, or 0 */
-	struct raft_entry committed; /* the last applied entry whose term is known; no data */
+	struct offline_sessions *sessions; /* as of `applied`; NULL until it is needed */
+	struct raft_entry committed;	   /* the last applied entry whose term is known; no data */
 	uint32_t term, sealed_term, snapshot_term;
 	struct salvage_txn *group; /* of the last entry that was applied, or NULL */
 	bool erased; /* a reset discarded the keys, and no snapshot has replaced them */
@@ -58,8 +58,7 @@ struct salvage_source {
 	char *path;
 	struct wal_scan scan;
 	struct logged_view view;
-	struct salvage_table gaps;     /* offset and length -> struct salvage_gap */
-	struct salvage_table requests; /* Raft: executed requests, to detect retries */
+	struct salvage_table gaps; /* offset and length -> struct salvage_gap */
 	uint64_t position;
 	uint64_t sequence_first; /* Hermes: the lowest version of a sequence record in it, or 0 */
 	bool compacted;		 /* a segment has been freed since the current record was written */
@@ -124,6 +123,7 @@ struct salvage_fragment {
 
 struct salvage {
 	struct superblock own;
+	uint32_t sessions_max, session_window;
 	struct salvage_source *sources;
 	struct logged_view view;
 	struct salvage_table keys;	/* key -> struct salvage_key */

@@ -13,45 +13,24 @@
 #include "replication/core/wire/raft_wire.h"
 #include "replication/raft/reader.h"
 #include "replication/raft_shard/offline.h"
+#include "replication/raft_shard/offline_sessions.h"
 #include "replication/raft_shard/raft_shard.h"
-
-struct executed {
-	uint64_t request, index;
-};
 
 static void mark_gap(struct salvage_replica *r)
 {
 	r->gap_at = ++r->source->position;
 }
 
-/* ---- retried requests ------------------------------------------------------------------------ */
-
-/*
- * Returns false if an earlier entry executed this request, or displaced it from the window. The
- * slots mirror the window of a session.
- */
-static bool note_request(const struct salvage_replica *r, struct request_id id, uint64_t index)
+/* The table is allocated on first use, because a source has only some of the shards. */
+static struct offline_sessions *sessions_of(struct salvage_replica *r)
 {
-	const uint64_t name[] = { id.client, id.request % SESSION_WINDOW * SHARDS_MAX + r->shard };
-	struct executed *slot;
+	const uint32_t count = r->source->salvage->sessions_max;
+	const uint32_t window = r->source->salvage->session_window;
 
-	if (id.client == 0)
-		return true;
-	slot = salvage_table_get(&r->source->requests, name, sizeof(name), sizeof(*slot));
-	if (slot->request >= id.request)
-		return slot->index >= index;
-	*slot = (struct executed) { id.request, index };
-	return true;
-}
-
-static void note_session(const struct salvage_replica *r, const struct record *record)
-{
-	struct request_id id;
-	uint64_t version;
-
-	for (uint32_t i = 0; offline_outcome(record->value, record->value_bytes, i, &id, &version);
-	     i++)
-		(void)note_request(r, id, version);
+	if (!r->raft.sessions)
+		r->raft.sessions = offline_sessions_init(
+			salvage_resize(NULL, offline_sessions_size(count, window)), count, window);
+	return r->raft.sessions;
 }
 
 /* ---- applying an entry ----------------------------------------------------------------------- */
@@ -127,8 +106,7 @@ static void redo(struct salvage_replica *r, const struct raft_entry *entry,
 		return;
 	note_write(r, &c, entry->index);
 	effect = offline_redo(entry, effects, &result);
-	if (effect != OFFLINE_SKIPPED)
-		(void)note_request(r, c.request_id, entry->index);
+	offline_sessions_redo(sessions_of(r), entry, effects);
 	old = salvage_keys_find(r, c.key, c.key_bytes);
 	if (old && old->ts.version >= entry->index)
 		return;
@@ -140,18 +118,6 @@ static void redo(struct salvage_replica *r, const struct raft_entry *entry,
 
 static bool is_complete(const struct salvage_replica *r, const struct raft_entry *write,
 			const struct salvage_raft *newest);
-
-/*
- * A node skips a request whose sender had not seen the last recovery, because the request may have
- * been executed before it (judge in raft_shard/apply.c).
- */
-static bool predates_sessions(const struct salvage_raft *raft, const struct raft_entry *entry,
-			      const struct offline_command *c)
-{
-	bool has_session = c->request_id.client != 0 && !c->is_grouped;
-
-	return has_session && entry->index - c->age < raft->sessions_from;
-}
 
 /* The entry belongs to the log `newest`, or to the replica's own if that is NULL. */
 static void execute(struct salvage_replica *r, const struct raft_entry *entry,
@@ -169,8 +135,7 @@ static void execute(struct salvage_replica *r, const struct raft_entry *entry,
 		return;
 	note_write(r, &c, entry->index);
 	old = salvage_keys_find(r, c.key, c.key_bytes);
-	is_retry = predates_sessions(&r->raft, entry, &c) ||
-		   !note_request(r, c.request_id, entry->index);
+	is_retry = !offline_sessions_admit(sessions_of(r), entry);
 	if (old && old->ts.version >= entry->index)
 		return;
 	if (old)
@@ -378,15 +343,7 @@ static void replay_snapshot(struct salvage_raft *raft, const struct raft_entry *
 	log_terms_add(&raft->terms, e->index, e->term);
 }
 
-/* An eviction drops a session that was last used earlier. Only a recovery drops at `applied`. */
-static void note_dropped_sessions(struct salvage_raft *raft, uint64_t applied, uint64_t dropped)
-{
-	if (dropped == applied)
-		raft->sessions_from = dropped;
-}
-
-static void replay_user(struct salvage_replica *r, const struct record *record,
-			const struct raft_entry *e)
+static void replay_user(struct salvage_replica *r, const struct raft_entry *e)
 {
 	if (e->term == RAFT_SHARD_RECORD_EFFECTS && e->bytes >= 8 && load_u64(e->data) != 0) {
 		r->raft.erased = false;
@@ -394,17 +351,16 @@ static void replay_user(struct salvage_replica *r, const struct record *record,
 		apply_to(r, e->index, e);
 	} else if (e->term == RAFT_SHARD_RECORD_BEGIN && !r->raft.erased) {
 		apply_to(r, min_u64(e->index, r->raft.terms.last), NULL);
-	} else if (e->term == RAFT_SHARD_RECORD_SESSION) {
-		note_session(r, record);
 	} else if (e->term == RAFT_SHARD_RECORD_END) {
 		if (r->source->scan.sb.format == SUPERBLOCK_FORMAT_GROW &&
 		    e->bytes == RAFT_SHARD_END_BYTES)
 			apply_to(r, load_u64(e->data + 16), NULL);
-		if (e->bytes >= RAFT_SHARD_END_BYTES_SHORT)
-			note_dropped_sessions(&r->raft, e->index, load_u64(e->data + 8));
 		r->raft.erased = false;
 		skip_to_snapshot(&r->raft, e->index);
+		if (e->index < r->raft.applied) /* its sessions are older than the table */
+			return;
 	}
+	offline_sessions_on_snapshot(sessions_of(r), e);
 }
 
 void salvage_raft_replay(struct salvage_replica *r, const struct record *record)
@@ -421,15 +377,13 @@ void salvage_raft_replay(struct salvage_replica *r, const struct record *record)
 		r->raft.term = raft.term;
 		r->raft.sealed_term = raft.sealed_term;
 	} else if (record->kind == RECORD_RAFT_USER) {
-		replay_user(r, record, &raft.entry);
+		replay_user(r, &raft.entry);
 	} else if (record->kind == RECORD_SESSION) {
-		note_session(r, record);
+		offline_sessions_on_session(sessions_of(r), record->value, record->value_bytes);
 	} else if (record->kind == RECORD_STATE && record->value_bytes >= 8) {
 		r->raft.erased = raft_shard_state_is_void(record->value, record->value_bytes);
 		catch_up(r, load_u64(record->value));
-		if (record->value_bytes >= 24)
-			note_dropped_sessions(&r->raft, load_u64(record->value),
-					      load_u64(record->value + 16));
+		offline_sessions_on_state(sessions_of(r), record->value, record->value_bytes);
 	} else if (record->kind == RECORD_RESET) {
 		r->raft.erased = true;
 	}
@@ -439,6 +393,7 @@ void salvage_raft_free(struct salvage_raft *raft)
 {
 	drop_pending(raft, 0, raft->count);
 	free(raft->pending);
+	free(raft->sessions);
 	log_terms_free(&raft->terms);
 }
 

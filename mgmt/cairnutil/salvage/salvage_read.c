@@ -18,11 +18,13 @@ struct wanted {
 	struct salvage_gap *first[CHECKSUM_COUNT];
 };
 
-struct salvage *salvage_create(const struct superblock *own)
+struct salvage *salvage_create(const struct superblock *own, const struct worker_config *tables)
 {
 	struct salvage *s = salvage_alloc(sizeof(*s));
 
 	s->own = *own;
+	s->sessions_max = tables->sessions_max;
+	s->session_window = tables->session_window;
 	return s;
 }
 
@@ -35,7 +37,6 @@ void salvage_destroy(struct salvage *s)
 		for (uint16_t shard = 0; shard < SHARDS_MAX; shard++)
 			salvage_raft_free(&source->replica[shard].raft);
 		salvage_table_free(&source->gaps);
-		salvage_table_free(&source->requests);
 		wal_scan_close(&source->scan);
 		free(source->path);
 		free(source);

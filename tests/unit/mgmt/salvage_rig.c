@@ -194,7 +194,7 @@ const char *salvaged(const struct salvage *s, uint32_t k, enum salvage_verdict *
 
 struct salvage *merge_unchecked(uint32_t nodes)
 {
-	struct salvage *s = salvage_create(&rig.node[0].sb[0]);
+	struct salvage *s = salvage_create(&rig.node[0].sb[0], &rig.node[0].config);
 
 	for (uint32_t i = 0; i < REPLICAS * rig.workers; i++)
 		if (nodes >> i % REPLICAS & 1)
