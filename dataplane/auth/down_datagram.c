@@ -32,21 +32,32 @@ void down_notice_encode(uint8_t out[DOWN_NOTICE_BYTES], const struct down_notice
 	store_u32(out + AT_CHECKSUM, crc32c(out, AT_CHECKSUM));
 }
 
+static bool has_known_header(const uint8_t data[DOWN_NOTICE_BYTES])
+{
+	return load_u64(data + AT_MAGIC) == DOWN_NOTICE_MAGIC &&
+	       load_u16(data + AT_FORMAT) == DOWN_NOTICE_FORMAT &&
+	       load_u16(data + AT_BYTES) == DOWN_NOTICE_BYTES;
+}
+
+static bool has_valid_checksum(const uint8_t data[DOWN_NOTICE_BYTES])
+{
+	return load_u32(data + AT_CHECKSUM) == crc32c(data, AT_CHECKSUM);
+}
+
 bool down_notice_decode(const uint8_t *data, size_t bytes, struct down_notice *ret_notice)
 {
-	if (bytes != DOWN_NOTICE_BYTES || load_u64(data + AT_MAGIC) != DOWN_NOTICE_MAGIC ||
-	    load_u16(data + AT_FORMAT) != DOWN_NOTICE_FORMAT ||
-	    load_u16(data + AT_BYTES) != DOWN_NOTICE_BYTES ||
-	    load_u32(data + AT_CHECKSUM) != crc32c(data, AT_CHECKSUM))
+	if (bytes != DOWN_NOTICE_BYTES || !has_known_header(data) || !has_valid_checksum(data))
 		return false;
 	struct down_notice o = {
 		.cluster = load_u64(data + AT_CLUSTER),
 		.disk_id = load_u32(data + AT_DISK_ID),
 		.incarnation = load_u32(data + AT_INCARNATION),
 	};
-	uint32_t node = load_u32(data + AT_NODE);
-	if (node >= NODES_MAX || o.disk_id == 0 || o.incarnation == 0 ||
-	    o.incarnation > INCARNATION_MAX)
+	const uint32_t node = load_u32(data + AT_NODE);
+	const bool names_disk = node < NODES_MAX && o.disk_id != 0;
+	const bool names_incarnation = o.incarnation != 0 && o.incarnation <= INCARNATION_MAX;
+
+	if (!names_disk || !names_incarnation)
 		return false;
 	o.node = (uint8_t)node;
 	*ret_notice = o;

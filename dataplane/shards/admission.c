@@ -355,6 +355,18 @@ static void limit_reserve(struct shards *s, const struct store_usage *u, uint64_
 	}
 }
 
+/* Neither shortage counts while the eviction of stale keys can still free space. */
+static bool join_exceeds_own_space(struct shards *s)
+{
+	return !can_evict_stale(s) && join_cannot_fit(s);
+}
+
+static bool join_exceeds_hosted_space(struct shards *s)
+{
+	return hosted_space_fails_join(s) && !can_evict_stale(s) &&
+	       s->base->now_ns >= s->shadow_check_ns;
+}
+
 void admission_refresh(struct shards *s)
 {
 	struct store_usage u, kept, own;
@@ -379,10 +391,9 @@ void admission_refresh(struct shards *s)
 		limit_snapshots(s, full);
 	else if (space != SPACE_OK || s->base->count.space != SPACE_OK)
 		limit_joins(s, space != SPACE_OK && !admits_hosted);
-	if (full && !s->base->failed && !can_evict_stale(s) && join_cannot_fit(s))
+	if (!s->base->failed && full && join_exceeds_own_space(s))
 		handle_full_shadow(s, &own);
-	if (!s->base->failed && hosted_space_fails_join(s) && !can_evict_stale(s) &&
-	    s->base->now_ns >= s->shadow_check_ns)
+	if (!s->base->failed && join_exceeds_hosted_space(s))
 		fail_join(s);
 	s->base->count.space = space;
 	s->key_budget = 0;

@@ -399,6 +399,18 @@ void salvage_raft_free(struct salvage_raft *raft)
 
 /* ---- the end of the log ---------------------------------------------------------------------- */
 
+/* Returns whether the entry is a configuration that has one voter and omits `node`. */
+static bool makes_other_node_sole_voter(const struct raft_entry *e, uint8_t node)
+{
+	struct raft_conf conf;
+
+	if (e->kind != RAFT_ENTRY_CONF || e->bytes < RAFT_CONF_BYTES ||
+	    !raft_conf_decode(e->data, &conf))
+		return false;
+	return raft_bits(conf.voters) == 1 &&
+	       !((conf.voters | conf.voters_old | conf.learners) >> node & 1);
+}
+
 /*
  * An unsafe recovery appends a configuration to a lagging survivor's log (append_follower). No
  * leader created that entry, so other logs may have a write with the same index and term.
@@ -406,16 +418,12 @@ void salvage_raft_free(struct salvage_raft *raft)
 static void drop_recovery_entries(struct salvage_replica *r)
 {
 	struct salvage_raft *raft = &r->raft;
-	struct raft_conf conf;
 
 	while (raft->count != 0) {
 		const struct raft_entry e = raft->pending[raft->count - 1];
 
-		if (e.index != raft->terms.last || e.kind != RAFT_ENTRY_CONF ||
-		    e.bytes < RAFT_CONF_BYTES || !raft_conf_decode(e.data, &conf) ||
-		    raft_bits(conf.voters) != 1 ||
-		    ((conf.voters | conf.voters_old | conf.learners) >> r->source->scan.sb.node &
-		     1))
+		if (e.index != raft->terms.last ||
+		    !makes_other_node_sole_voter(&e, r->source->scan.sb.node))
 			return;
 		truncate_log(raft, &e);
 	}

@@ -87,12 +87,12 @@ static void read_entry_or_snapshot(struct survivor_group *g, const struct raft_r
 	const bool is_snapshot = raft->kind == RAFT_RECORD_SNAPSHOT;
 	struct survivor_log *log = &g->log;
 	const bool is_new = is_snapshot ? read_snapshot(log, e) : read_entry(log, e);
+	const bool has_conf = is_snapshot || e->kind == RAFT_ENTRY_CONF;
 	struct raft_conf conf;
 
 	g->last = max_u64(g->last, e->index);
 	g->term = max_u32(g->term, e->term);
-	if ((is_snapshot || e->kind == RAFT_ENTRY_CONF) && e->bytes >= RAFT_CONF_BYTES &&
-	    raft_conf_decode(e->data, &conf)) {
+	if (has_conf && e->bytes >= RAFT_CONF_BYTES && raft_conf_decode(e->data, &conf)) {
 		const bool has_only_voters =
 			(conf.voters_old | conf.learners | conf.witnesses) == 0;
 
@@ -267,10 +267,10 @@ bool survivor_is_partial(const struct survivor *s, uint16_t shard)
 	const struct superblock *sb = &s->stream[0].sb;
 	const struct survivor_group *g = &s->stream[shard % sb->stream_count].group[shard];
 	bool began_empty = g->seen || (sb->flags & SUPERBLOCK_JOINING) != 0;
+	bool has_only_position = g->snapshot != 0 && g->applied == 0 && !g->has_entries;
 
 	/* Until its first snapshot is complete, a new replica has at most a log position. */
-	if (g->snapshot != 0 && g->applied == 0 && !g->has_entries &&
-	    !(sb->flags & SUPERBLOCK_WITNESS))
+	if (has_only_position && !(sb->flags & SUPERBLOCK_WITNESS))
 		return true;
 	return sb->engine == ENGINE_RAFT && (g->copying || (g->log.terms.last == 0 && began_empty));
 }
