@@ -101,7 +101,7 @@ test('sim', cairn_sim, args: ['--seeds', meson.is_cross_build() ? '20' : '200'],
   suite: 'sim', timeout: 900, is_parallel: false)
 
 # These switches are newer than the seeds that use this list, and would change their plans.
-pinned = ['--without', 'batches,hosted,narrow,windows']
+pinned = ['--without', 'batches,hosted,narrow,stall,windows']
 
 if not meson.is_cross_build()
   test('sim_disaster', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,
@@ -140,7 +140,7 @@ if not meson.is_cross_build()
     args: [pinned, '--seed', '975829165172'])
   # The others lose an entry whose result a node has logged, but not yet its effects.
   test('sim_lost_applied_entry', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,
-    args: ['--seed', '37', '--with', 'cuts', '--without', 'watch'])
+    args: ['--seed', '37', '--with', 'cuts', '--without', 'stall,watch'])
   # A salvage meets an unfinished transaction from before an earlier unsafe recovery.
   test('sim_salvage_after_recovery', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,
     args: [pinned, '--seed', '975829156720'])
@@ -210,12 +210,14 @@ if not meson.is_cross_build()
   test('sim_silent_new_node', cairn_sim, suite: 'sim', timeout: 300,
     args: ['--seed', '985860612145'])
   # Likewise after a restart of the Raft leader, while a member is down.
-  test('sim_silent_member', cairn_sim, suite: 'sim', args: ['--seed', '170430550071'])
+  test('sim_silent_member', cairn_sim, suite: 'sim',
+    args: ['--seed', '170430550071', '--without', 'stall'])
   # The disk of a snapshot's receiver hangs while clients delete keys.
   test('sim_hung_receiver', cairn_sim, suite: 'sim',
     args: ['--seed', '170430560668', '--without', 'cuts'])
   # Before an unsafe recovery, entries of a lower term have replaced the end of a Raft log.
-  test('sim_replaced_by_lower_term', cairn_sim, suite: 'sim', args: ['--seed', '5236616404'])
+  test('sim_replaced_by_lower_term', cairn_sim, suite: 'sim',
+    args: ['--seed', '5236616404', '--without', 'stall'])
   # A disk rolls back unnoticed while another one is stale and the third copy is down.
   test('sim_stale_and_lossy', cairn_sim, suite: 'sim', args: ['--seed', '1390'])
   # After a power failure, one founder is down and another has never been registered.
@@ -228,7 +230,8 @@ if not meson.is_cross_build()
   # A lock's main record does not fit beside its own record of values.
   test('sim_own_record', cairn_sim, suite: 'sim', timeout: 300, args: ['--seed', '743396230340'])
   # Only an unfinished snapshot shows that the other running node has lost committed entries.
-  test('sim_snapshot_ahead', cairn_sim, suite: 'sim', args: ['--seed', '342557012193'])
+  test('sim_snapshot_ahead', cairn_sim, suite: 'sim',
+    args: ['--seed', '342557012193', '--without', 'stall'])
   # Background verification pauses for a narrow link, and still clears the alarm.
   test('sim_narrow_pass', cairn_sim, suite: 'sim', args: ['--seed', '170430550388'])
   # Two shards with equally many keys differ in bytes, and that skew fills the quota for one poll.
