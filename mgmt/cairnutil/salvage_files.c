@@ -159,13 +159,13 @@ static void print_summary(const struct salvage_summary *sum, uint16_t shards)
 int salvage_files_read(struct salvage_files *f, const struct cairnutil_options *o)
 {
 	const struct salvage_summary *sum;
-	struct worker_config tables = { 0 };
+	const struct worker_config tables = { .sessions_max = FOOTPRINT_SESSIONS,
+					      .session_window = SESSION_WINDOW };
 	struct membership_state initial;
 	int rc = find_own(f);
 
 	if (rc != 0)
 		return rc;
-	footprint_set_tables(&tables);
 	f->salvage = salvage_create(&f->own, &tables);
 	rc = add_directory(f->salvage, f->config->node_data);
 	for (uint32_t i = 0; rc == 0 && i < o->merge_count; i++)

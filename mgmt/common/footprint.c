@@ -29,7 +29,7 @@ void footprint_set_tables(struct worker_config *w)
 	w->wal.batches_in_flight_max = 2;
 	w->ops_max = 1024;
 	w->held_max = 4096;
-	w->sessions_max = 128;
+	w->sessions_max = FOOTPRINT_SESSIONS;
 	w->clients_max = 16384;
 	w->session_window = SESSION_WINDOW;
 	w->raft.entries_max = WORKER_RAFT_ENTRIES;

@@ -9,6 +9,9 @@
 #include "dataplane/base/config.h"
 #include "mgmt/common/config.h"
 
+/* Replicated sessions of a Raft shard. Every node and every salvage must use the same number. */
+#define FOOTPRINT_SESSIONS 128u
+
 /* All amounts are bytes. The gateway's connections and the hosted servers are not included. */
 struct footprint {
 	uint64_t stores;   /* keys, values and their indexes */
