@@ -24,6 +24,10 @@ if not meson.is_cross_build()
     suite: 'runner')
   test('reference', reference_script, args: ['--check', reference_programs], suite: 'unit')
   test('errors', python, args: files('unit/test_errors.py'), suite: 'unit')
+  test('manual', python, args: [files('unit/test_manual.py'), meson.project_build_root()],
+    suite: 'packaging', depends: product)
+  test('site_links', python, args: files('unit/test_site.py'), suite: ['style', 'lint'],
+    timeout: 300)
   test('publish', python, args: files('unit/test_publish.py'), suite: ['long', 'provision'])
   test('rebuild', python, args: files('unit/test_rebuild.py'), suite: ['long', 'appliance'])
   test('go_module', python, args: [files('unit/test_go_module.py'), cc.cmd_array()],

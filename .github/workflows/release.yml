@@ -208,11 +208,15 @@ jobs:
           docker compose --file release/compose.yaml config --quiet
           sed -i "s|repository: cairn$|repository: ${image%:*}|" mgmt/container/chart/values.yaml
           helm package mgmt/container/chart --destination release
+      - name: Build the manual
+        if: hashFiles('mgmt/packaging/site/mkdocs.yml')  # absent in a rebuild of 0.6.0
+        run: CAIRN_SOURCE_URL=$GITHUB_SERVER_URL/$GITHUB_REPOSITORY/blob/$RELEASE ./quickstart docs
       - name: Sign the release and create the repositories
         run: |
           mgmt/packaging/repositories.sh release site \
             "https://${GITHUB_REPOSITORY_OWNER,,}.github.io/${GITHUB_REPOSITORY#*/}"
           cp release/signers site
+          [ ! -d .build/docs ] || cp -R .build/docs site/docs
           tar -chf release/repositories.tar -C site .
       - name: Create a draft release
         run: |

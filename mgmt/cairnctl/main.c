@@ -17,6 +17,7 @@
 #include "mgmt/cairnctl/context/route.h"
 #include "mgmt/cairnctl/credentials/keys.h"
 #include "mgmt/cairnctl/hosted/hosted.h"
+#include "mgmt/cairnctl/manual.h"
 #include "mgmt/cairnctl/monitoring/events.h"
 #include "mgmt/cairnctl/monitoring/latency.h"
 #include "mgmt/cairnctl/monitoring/metrics.h"
@@ -714,8 +715,11 @@ static const struct ctl_command commands[] = {
 	 "Commands such as kv del --prefix run this on a node. It is not a stable\n"
 	 "interface.",
 	 options_status, kv_event_serve, 2, 2, CTL_CHANGES},
-	{"help", "[COMMAND...]", "Show help for a command",
-	 NULL, NULL, run_help, 0, 2, CTL_HERE},
+	{"help", "[COMMAND...]", "Show help for a command, or a page of the manual",
+	 "A message may name a page of the manual, which this command prints. The\n"
+	 "word docs prints the table of contents.\n"
+	 "  cairnctl help docs/guides/disaster-recovery.md",
+	 NULL, run_help, 0, 2, CTL_HERE},
 	{"version", "", "Print the version",
 	 NULL, NULL, run_version, 0, 0, CTL_LOOKS},
 	{0},
@@ -728,6 +732,8 @@ static int run_help(const struct ctl_call *call)
 
 	if (call->argument_count == 0)
 		return args_help(commands, NULL, stdout);
+	if (manual_is_page(call->argument[0]))
+		return manual_show(call->argument[0]);
 	snprintf(path, sizeof(path), "%s%s%s", call->argument[0],
 		 call->argument_count > 1 ? " " : "",
 		 call->argument_count > 1 ? call->argument[1] : "");

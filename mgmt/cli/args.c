@@ -481,6 +481,7 @@ static void help_overview(FILE *out)
 	}
 	fprintf(out,
 		"\nRun 'cairnctl help COMMAND' for its subcommands or options.\n"
+		"Run 'cairnctl help PAGE' for a page of the manual that a message names.\n"
 		"Exit codes: 0 success, 1 failure, 2 usage error, 3 not found, 4 denied,\n"
 		"5 conflict, 6 unreachable, 7 outcome unknown, 8 warnings.\n");
 }

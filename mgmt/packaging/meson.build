@@ -1,15 +1,29 @@
 # SPDX-License-Identifier: Apache-2.0
 # Man pages, shell completions, the example configuration and the systemd units. All but the units
-# are generated from cairn.h and from the programs' own help.
+# are generated from the headers and from the programs' own help.
 library_manual = find_program('library_manual.py')
-header = files('../../dataplane/client/include/cairn.h')
-product += custom_target('library-manual', input: header, install: true,
-  depend_files: ['manual.py', '../../dataplane/client/include/cairn_scan.h',
-    '../../dataplane/client/include/cairn_log.h',
-    '../../dataplane/client/include/cairn_txn.h', '../../dataplane/client/include/cairn_watch.h'],
-  output: run_command(library_manual, header, '--list', check: true).stdout().split(),
+header_names = [
+  'cairn.h',
+  'cairn_bridge.h',
+  'cairn_lease.h',
+  'cairn_log.h',
+  'cairn_scan.h',
+  'cairn_transport.h',
+  'cairn_txn.h',
+  'cairn_watch.h',
+]
+if not client_only
+  header_names += 'cairn_dpdk.h'
+endif
+public_headers = []
+foreach name : header_names
+  public_headers += files('../../dataplane/client/include' / name)
+endforeach
+product += custom_target('library-manual', input: public_headers, install: true,
+  depend_files: 'manual.py',
+  output: run_command(library_manual, '--list', public_headers, check: true).stdout().split(),
   install_dir: get_option('prefix') / get_option('mandir') / 'man3',
-  command: [library_manual, '@INPUT@', meson.project_version(), '@OUTDIR@'])
+  command: [library_manual, meson.project_version(), '@OUTDIR@', '@INPUT@'])
 if client_only
   subdir_done()
 endif
@@ -18,6 +32,11 @@ manual = find_program('manual.py')
 bindir = get_option('prefix') / get_option('bindir')
 datadir = get_option('prefix') / get_option('datadir')
 bash_dir = datadir / 'bash-completion' / 'completions'
+
+# For `cairnctl help PAGE`, which shows only text.
+install_subdir('../../docs', install_dir: get_option('prefix') / 'share' / 'cairn-tools',
+  exclude_directories: 'reference/results',
+  exclude_files: ['design/architecture.svg', 'guides/status-page.png'])
 
 # program: section, summary
 manuals = {

@@ -81,6 +81,12 @@ build() {
 	esac && logged "build-$name" ninja -j "$(build_jobs)" -C ".build/$name" "${@:2}"
 }
 
+build_docs() {
+	install_dependencies docs && logged docs env PYTHONDONTWRITEBYTECODE=1 \
+		mkdocs build --config-file mgmt/packaging/site/mkdocs.yml || return
+	report "The manual is in .build/docs. Open .build/docs/index.html in a browser."
+}
+
 # build_packages [ARCH]
 build_packages() {
 	local arch=${1:-$host_arch} groups=(build package)

@@ -25,6 +25,7 @@ declare -A dependencies=(
 		python3-gevent=gevent.py python3-eventlet=eventlet.py
 		golang-gopkg-redis.v5-dev=- golang-github-gomodule-redigo-dev=-"
 	[backups]="age rclone openssl"
+	[docs]="mkdocs libjs-lunr=- python3-markdown-it=-"
 	[browser]="chromium fonts-dejavu-core=-"
 	[redis]="haproxy ca-certificates=- tcl=tclsh openssl xz-utils=xz python3-asgiref=asgiref.py
 		python3-sqlparse=sqlparse.py php-cli=php php-redis=- php-mbstring=- nutcracker ruby"

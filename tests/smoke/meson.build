@@ -147,6 +147,7 @@ smoke_tests = {
       'args': ['metrics', 'port', 'taken', 'top', 'support'], 'short': ['hermes']},
     'health_checks': {'timeout': 150},
     'mistakes': {'timeout': 240},
+    'site': {'timeout': 300, 'engines': ['hermes'], 'script': 'manual_site'},
     'alerts': {'timeout': 60, 'engines': ['hermes']},
   },
 }
