@@ -36,25 +36,36 @@ static void reply_range(struct reply *out, const struct slot_map *m, uint32_t sh
 	reply_integer(out, range.end - 1);
 }
 
-static void reply_slots(struct request *r, const struct slot_map *m)
+/* Writes the element for one share, whose master is the first server. */
+typedef void share_writer(struct reply *out, const struct slot_map *m,
+			  const struct slot_server *servers, uint32_t count);
+
+static void reply_each_share(struct reply *out, const struct slot_map *m, share_writer *write_share)
 {
 	struct slot_server servers[NODES_MAX];
-	struct reply *out = &r->reply;
 
 	reply_array(out, m->share_count);
-	for (uint32_t share = 0; share < m->share_count; share++) {
-		uint32_t count = slot_map_servers(m, share, servers);
+	for (uint32_t share = 0; share < m->share_count; share++)
+		write_share(out, m, servers, slot_map_servers(m, share, servers));
+}
 
-		reply_array(out, 2 + count);
-		reply_range(out, m, share);
-		for (const struct slot_server *s = servers; s < servers + count; s++) {
-			reply_array(out, 4);
-			reply_string(out, s->host);
-			reply_integer(out, s->port);
-			reply_string(out, s->id);
-			reply_map(out, 0);
-		}
+static void reply_slot_range(struct reply *out, const struct slot_map *m,
+			     const struct slot_server *servers, uint32_t count)
+{
+	reply_array(out, 2 + count);
+	reply_range(out, m, servers->share);
+	for (const struct slot_server *s = servers; s < servers + count; s++) {
+		reply_array(out, 4);
+		reply_string(out, s->host);
+		reply_integer(out, s->port);
+		reply_string(out, s->id);
+		reply_map(out, 0);
 	}
+}
+
+static void reply_slots(struct request *r, const struct slot_map *m)
+{
+	reply_each_share(&r->reply, m, reply_slot_range);
 }
 
 static void reply_shard_member(struct reply *out, const struct slot_map *m,
@@ -77,24 +88,22 @@ static void reply_shard_member(struct reply *out, const struct slot_map *m,
 	reply_integer(out, 1); /* no gateway lags behind another */
 }
 
+static void reply_shard(struct reply *out, const struct slot_map *m,
+			const struct slot_server *servers, uint32_t count)
+{
+	reply_map(out, 2);
+	reply_string(out, "slots");
+	reply_array(out, 2);
+	reply_range(out, m, servers->share);
+	reply_string(out, "nodes");
+	reply_array(out, count);
+	for (uint32_t i = 0; i < count; i++)
+		reply_shard_member(out, m, &servers[i]);
+}
+
 static void reply_shards(struct request *r, const struct slot_map *m)
 {
-	struct slot_server servers[NODES_MAX];
-	struct reply *out = &r->reply;
-
-	reply_array(out, m->share_count);
-	for (uint32_t share = 0; share < m->share_count; share++) {
-		uint32_t count = slot_map_servers(m, share, servers);
-
-		reply_map(out, 2);
-		reply_string(out, "slots");
-		reply_array(out, 2);
-		reply_range(out, m, share);
-		reply_string(out, "nodes");
-		reply_array(out, count);
-		for (uint32_t i = 0; i < count; i++)
-			reply_shard_member(out, m, &servers[i]);
-	}
+	reply_each_share(&r->reply, m, reply_shard);
 }
 
 /* Append a line of CLUSTER NODES, without its end. Masters must differ in their epochs. */

@@ -7,9 +7,10 @@
 #include "mgmt/redis/store/walk.h"
 #include "replication/core/database.h"
 
-#define COUNT_DEFAULT 10
-#define PAGES_MIN     64   /* that SCAN reads before returning fewer than COUNT keys */
-#define FLUSH_BATCH   256u /* deletes that start together, so that they share log writes */
+#define COUNT_DEFAULT  10
+#define PAGES_MIN      64   /* that SCAN reads before returning fewer than COUNT keys */
+#define FLUSH_BATCH    256u /* deletes that start together, so that they share log writes */
+#define HALF_CLOSED_NS 1000000000ull /* for which a scan of slots outlives its client's input */
 
 _Static_assert(CALL_DATABASES == DATABASE_COUNT, "the nodes count each database");
 
@@ -172,16 +173,42 @@ static void reply_found(struct search *s)
 	finish(s, OUTCOME_OK);
 }
 
+/*
+ * A client that has timed out looks like one that has only shut down its sending side and still
+ * waits, as nc does. Cluster clients never do the latter, and they repeat a scan that times out.
+ */
+static bool is_abandoned(const struct search *s)
+{
+	const struct connection *c = s->request->connection;
+	bool has_sent_end = c->input_ended && c->last_input_bytes == 0;
+	uint64_t silent_ns = c->gateway->alarms.now_ns - c->received_ns;
+
+	if (s->pass) /* a flush must not stop halfway */
+		return false;
+	if (c->output_closed)
+		return true;
+	return share_is_partial(&s->slots) && has_sent_end && silent_ns >= HALF_CLOSED_NS;
+}
+
+static void abandon(struct search *s)
+{
+	reply_error(&s->request->reply,
+		    "ERR the scan was cancelled because the client has closed its connection");
+	finish(s, OUTCOME_OK);
+}
+
 static void page_done(struct search *s)
 {
-	bool ended = s->walk.scan.ended, is_dead = s->request->connection->account.closed;
+	bool ended = s->walk.scan.ended;
 	bool enough = (int64_t)s->count >= s->wanted ||
 		      (s->purpose == FOR_SCAN && ++s->pages >= max_i64(s->wanted / 16, PAGES_MIN));
 
 	if (ended && (s->walk.scan.flags & WIRE_COUNT))
 		s->count += s->walk.scan.sum.keys;
-	if (s->outcome != OUTCOME_OK || (is_dead && !s->pass))
+	if (s->outcome != OUTCOME_OK)
 		finish(s, s->outcome);
+	else if (is_abandoned(s))
+		abandon(s);
 	else if (ended && s->purpose == FOR_RANDOM && s->count == 0 && !s->has_wrapped)
 		wrap(s);
 	else if (ended && (s->walk.scan.flags & WIRE_EXCEPT))
