@@ -9,11 +9,13 @@
 #define GATEWAY_HOST_BYTES 59u
 #define GATEWAY_STALE_NS   2000000000ull /* after which a table or a peer's entry is outdated */
 
-#define GATEWAY_READY	1u /* it can become the primary */
-#define GATEWAY_PRIMARY 2u
-#define GATEWAY_COMPLAINS                                                       \
-	0x80u /* machines request [redis] address, but the node hears no holder \
-	       */
+#define GATEWAY_READY	    0x01u /* it can become the primary */
+#define GATEWAY_PRIMARY	    0x02u
+#define GATEWAY_HAS_ADDRESS 0x04u /* its node has the setting [redis] address */
+#define GATEWAY_DEFERS	    0x08u /* it lacks the address that a ready peer has */
+#define GATEWAY_COMPLAINS   0x80u /* the address is requested, but the node hears no holder */
+
+#define GATEWAY_SERVES (GATEWAY_READY | GATEWAY_DEFERS) /* either flag puts it into a slot map */
 
 /* This structure is also a part of the summaries that the daemons exchange. */
 struct gateway_entry {

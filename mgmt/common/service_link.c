@@ -32,8 +32,19 @@ static const struct sockaddr_ll *hardware_of(const struct ifaddrs *a)
 								  : NULL;
 }
 
-/* Keeps the interface that the kernel would route to. *rank is that of the present choice. */
-static void consider(struct service_link *link, const struct ifaddrs *a, uint64_t *rank)
+/* Returns whether the kernel would rather route to this interface than to the present choice. */
+static bool is_better(const struct service_link *link, const char *name)
+{
+	/* Ranking reads the whole routing table, which may be large, so it needs a real choice. */
+	if (!link->name[0] || strcmp(link->name, name) == 0)
+		return true;
+	uint64_t present = host_routes_rank(link->ip, (int)if_nametoindex(link->name));
+	uint64_t rank = host_routes_rank(link->ip, (int)if_nametoindex(name));
+
+	return rank > present || (rank == present && !link->has_carrier);
+}
+
+static void consider(struct service_link *link, const struct ifaddrs *a)
 {
 	uint32_t own = ip_of(a->ifa_addr), hosts = ~ip_of(a->ifa_netmask);
 	char name[IFNAMSIZ];
@@ -47,11 +58,8 @@ static void consider(struct service_link *link, const struct ifaddrs *a, uint64_
 		return;
 	link->is_reserved |= own == link->ip || (link->ip & hosts) == 0 || (~link->ip & hosts) == 0;
 	snprintf(name, sizeof(name), "%.*s", (int)strcspn(a->ifa_name, ":"), a->ifa_name);
-	uint64_t own_rank = host_routes_rank(link->ip, (int)if_nametoindex(name));
-
-	if (own_rank < *rank || (own_rank == *rank && link->has_carrier))
+	if (!is_better(link, name))
 		return;
-	*rank = own_rank;
 	link->has_carrier = a->ifa_flags & IFF_LOWER_UP;
 	memcpy(link->name, name, sizeof(name));
 }
@@ -60,14 +68,13 @@ struct service_link service_link_find(uint32_t ip)
 {
 	struct service_link link = { .ip = ip };
 	struct ifaddrs *all;
-	uint64_t rank = 0;
 
 	if (getifaddrs(&all) < 0)
 		return link;
 	link.is_known = true;
 	for (const struct ifaddrs *a = all; a; a = a->ifa_next)
 		if (a->ifa_addr && a->ifa_addr->sa_family == AF_INET)
-			consider(&link, a, &rank);
+			consider(&link, a);
 	for (const struct ifaddrs *a = all; a; a = a->ifa_next) {
 		const struct sockaddr_ll *hardware = hardware_of(a);
 

@@ -265,6 +265,65 @@ def silent_link(site):
     expect(site.holder() == new, "the returning node leaves the address where it is")
 
 
+def partial_setting(site):
+    """A node that takes part in the election only for its cluster ports cannot hold the address."""
+    site.set("redis.cluster_port=7000")
+    site.settle()
+    old = site.holder()
+    site.lab.ctl("config", "unset", "redis.address", "--node", old, code=0)
+    site.holder(other_than=old)
+
+    def masters():
+        return {entry[2][0] for entry in ask_cluster_port("cluster", "slots")}
+    until(lambda: len(masters()) == 3, 60, "every gateway is the master of a share")
+    site.set(f"redis.address={GATEWAY}")
+    site.lab.ctl("config", "unset", "redis.cluster_port", code=0)
+
+
+def rollback(site):
+    """The change is valid and every process starts, but the only possible holder is then unfit."""
+    site.set("redis.cluster_port=7000")
+    site.settle()
+    node = site.holder()
+    ip(f"-n {site.namespaces[node]} link add loose up type veth peer name end")
+    ip(f"-n {site.namespaces[node]} address add 10.79.0.1/24 dev loose")
+    with client_link(site, (node + 1) % 3), client_link(site, (node + 2) % 3):
+        until(lambda: sum("no carrier" in str(status) for status in site.lab.nodes()) == 2, 60,
+              "both nodes notice")
+        result = site.lab.ctl("config", "set", "redis.announce=10.79.0.1", "--node", node,
+                              "--wait", "10s")
+        expect(result.code == 1 and "a service address did not return" in result.err, result)
+        expect(site.holder() == node, "the previous settings restore the address")
+    expect("10.79.0.1" not in Path(site.lab.dir, f"node{node}", "node.toml").read_text(),
+           "the file has the previous settings")
+    ip(f"-n {site.namespaces[node]} link del loose")
+    site.lab.ctl("config", "unset", "redis.cluster_port", code=0)
+
+
+def ask_cluster_port(*words):
+    with Client(f"{GATEWAY}:7000") as client:
+        return client(*words)
+
+
+def many_routes(site):
+    """A host that runs BGP has a large routing table, which must not slow its daemon."""
+    node = site.holder()
+    routes = "".join(f"route add blackhole 11.{n >> 16}.{n >> 8 & 255}.{n & 255} table 9\n"
+                     for n in range(300000))
+    subprocess.run(["ip", "-n", site.namespaces[node], "-batch", "-"], input=routes, text=True,
+                   check=True)
+    pid = site.lab.pid("cairnd", node)
+
+    def cpu_seconds():
+        fields = Path(f"/proc/{pid}/stat").read_text().split()
+        return (int(fields[13]) + int(fields[14])) / os.sysconf("SC_CLK_TCK")
+    before = cpu_seconds()
+    time.sleep(5)
+    used = cpu_seconds() - before
+    note(f"cairnd has used {used:.2f} s of CPU time")
+    expect(used < 0.25, "cairnd does not read the routes")
+
+
 def two_holders(site):
     """The clients' machine alternates between the holders, as conflicting ARP would make it."""
     nodes = site.holder(), (site.holder() + 1) % 3
@@ -364,8 +423,8 @@ def pause(site):
         note(f"{name}: median {statistics.median(seconds)} s of {sorted(seconds)}")
 
 
-CASES = (refusals, guest, faults, idle_clients, foreign, silent_link, two_holders, read_only,
-         hosted, full)
+CASES = (refusals, guest, faults, idle_clients, foreign, silent_link, partial_setting, rollback,
+         two_holders, read_only, hosted, full, many_routes)
 
 
 def test(build, names):

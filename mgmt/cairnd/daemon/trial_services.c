@@ -10,7 +10,7 @@
 struct trial_services trial_services_record(const struct api_view *view)
 {
 	const struct hosted_catalog *catalog = &view->hosted->catalog;
-	struct trial_services s = { 0 };
+	struct trial_services s = { .recorded_ns = view->now_ns };
 
 	if (!view->redis->node_serves)
 		return s;
@@ -56,8 +56,11 @@ const char *trial_services_missing(const struct trial_services *before, const st
 			return "a hosted database";
 	for (int i = 0; i < view->addresses->count; i++) {
 		const struct address *a = &view->addresses->address[i];
+		/* An earlier announcement does not show that the address is still held. */
+		bool is_served = addresses_holder(a, view) >= 0 &&
+				 (a->is_held || a->announced_ns > before->recorded_ns);
 
-		if (had_address(before, &a->setting) && addresses_holder(a, view) < 0)
+		if (had_address(before, &a->setting) && !is_served)
 			return "a service address";
 	}
 	return NULL;

@@ -9,6 +9,7 @@
 
 /* A zeroed structure requires nothing. */
 struct trial_services {
+	uint64_t recorded_ns;
 	bool gateway;
 	uint32_t database_count, address_count;
 	uint64_t database_id[HOSTED_MAX];

@@ -111,8 +111,9 @@ static void add_relayed(const struct primary *p, const struct monitor *monitor,
 		if (!((ready | primaries) >> n & 1))
 			continue;
 		table->node[n] = monitor->latest[n].last.gateway;
-		table->node[n].flags = (ready >> n & 1 ? GATEWAY_READY : 0) |
-				       (primaries >> n & 1 ? GATEWAY_PRIMARY : 0);
+		table->node[n].flags &= GATEWAY_HAS_ADDRESS;
+		table->node[n].flags |= (ready >> n & 1 ? GATEWAY_READY : 0) |
+					(primaries >> n & 1 ? GATEWAY_PRIMARY : 0);
 		table->extra[n] = monitor->latest[n].last.gateway_extra;
 	}
 }
@@ -134,6 +135,33 @@ static struct gateway_extra describe_extra(const struct config *c,
 		extra.primaries |= (uint8_t)(!!(table->node[n].flags & GATEWAY_PRIMARY) << n);
 	}
 	return extra;
+}
+
+/* A primary without the setting would leave the other nodes' service address without a holder. */
+static bool must_defer(const struct config *c, const struct gateway_table *table)
+{
+	const uint8_t holder = GATEWAY_READY | GATEWAY_HAS_ADDRESS;
+
+	for (uint8_t n = 0; c->redis_address == 0 && n < NODES_MAX; n++)
+		if ((table->node[n].flags & holder) == holder)
+			return true;
+	return false;
+}
+
+static uint8_t own_flags(const struct primary *p, const struct config *c, bool is_ready,
+			 bool defers)
+{
+	uint8_t flags = 0;
+
+	if (is_ready)
+		flags |= defers ? GATEWAY_DEFERS : GATEWAY_READY;
+	if (is_ready && c->redis_address != 0)
+		flags |= GATEWAY_HAS_ADDRESS;
+	if (p->is_elected)
+		flags |= GATEWAY_PRIMARY;
+	if (p->complains)
+		flags |= GATEWAY_COMPLAINS;
+	return flags;
 }
 
 static bool has_same_entries(const struct gateway_table *a, const struct gateway_table *b)
@@ -165,8 +193,11 @@ void primary_poll(struct primary *p, const struct api_view *view, struct monitor
 	bool was_paused = p->polled_ns != 0 && now_ns - p->polled_ns >= GATEWAY_STALE_NS;
 
 	p->polled_ns = now_ns;
-	if (is_due)
+	if (now_ns - p->described_ns >= PUBLISH_NS || p->described_pid != r->supervisor.pid) {
 		describe(p, c);
+		p->described_ns = now_ns;
+		p->described_pid = r->supervisor.pid;
+	}
 	if (was_paused || !is_connected(s, silent_ns + PUBLISH_NS, now_ns))
 		p->connected_ns = 0;
 	else if (p->connected_ns == 0)
@@ -177,14 +208,13 @@ void primary_poll(struct primary *p, const struct api_view *view, struct monitor
 	bool is_able = can_hold && p->has_link && p->connected_ns != 0;
 	bool is_ready = is_able && redis_is_healthy(r) && now_ns - p->connected_ns >= LISTEN_NS;
 	bool drains = r->supervisor.state == SUPERVISOR_STOPPING && r->silent_ns < REDIS_STALLED_NS;
+	bool defers = must_defer(c, &table);
 
-	round.may_stay = is_able && (redis_is_healthy(r) || drains);
-	round.may_claim = is_ready && is_majority(s, heard_within(s, silent_ns));
+	round.may_stay = is_able && !defers && (redis_is_healthy(r) || drains);
+	round.may_claim = is_ready && !defers && is_majority(s, heard_within(s, silent_ns));
 	p->is_elected = primary_decide(p->is_elected, &round);
 	must(!p->is_elected || is_able); /* a node without a majority gives the address up */
-	p->own.flags = (is_ready ? GATEWAY_READY : 0) | (p->is_elected ? GATEWAY_PRIMARY : 0);
-	if (p->complains)
-		p->own.flags |= GATEWAY_COMPLAINS;
+	p->own.flags = own_flags(p, c, is_ready, defers);
 	table.node[round.self] = p->own;
 	if (!is_due && has_same_entries(&table, &p->table))
 		return;

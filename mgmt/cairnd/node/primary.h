@@ -16,7 +16,9 @@ struct primary {
 	uint8_t live;	       /* bitmap of the peers whose dataplane and cairnd are heard */
 	uint64_t connected_ns; /* since when this node has heard a majority, or 0 */
 	uint64_t polled_ns;
-	bool has_link; /* the announced address has a carrier, or is not the host's own */
+	uint64_t described_ns; /* when `own` and `has_link` were last derived from the settings */
+	int described_pid;     /* of the gateway then; new settings replace it */
+	bool has_link;	       /* the announced address has a carrier, or is not the host's own */
 	struct gateway_entry own;
 	struct gateway_table table; /* as last published */
 };

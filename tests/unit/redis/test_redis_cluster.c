@@ -172,6 +172,39 @@ static void scans_and_flushes_cover_one_share(void **state)
 	talk(&a, "select 15;mget a b c", "+OK;*3 $1 2 $1 0 $-1");
 }
 
+static void a_scan_stops_after_its_client_has_left(void **state)
+{
+	(void)state;
+	write_one_key_per_share();
+	open_port(&far, 0, 1, DATABASE);
+	say(&far, "dbsize");
+	connection_input(far.connection, text_of(""));
+	hears(&far, ":1"); /* a quick scan still serves a client such as nc */
+	rig_close(&far);
+	rig_run(rig, 2000);
+
+	open_port(&far, 0, 1, DATABASE);
+	say(&far, "dbsize");
+	say(&b, "keys *");
+	say(&port[1], "dbsize");
+	connection_input(far.connection, text_of(""));
+	connection_input(b.connection, text_of(""));
+	/* As if the scans had already run for a second. */
+	far.connection->received_ns -= 1000000000;
+	b.connection->received_ns -= 1000000000;
+	port[1].connection->received_ns -= 1000000000;
+	hears(&far, "-ERR the scan was cancelled");
+	hears(&port[1], ":1");
+	hears(&b, "*0"); /* an ordinary listener waits for any such client */
+}
+
+static void a_gateway_that_defers_keeps_its_share(void **state)
+{
+	(void)state;
+	table.node[1].flags = GATEWAY_DEFERS;
+	talk(&port[0], "get c", "-MOVED 7365 one:7001");
+}
+
 /* The stored name of a long key has another slot than the key. */
 static void long_keys_belong_to_their_own_slots(void **state)
 {
@@ -339,6 +372,8 @@ int main(void)
 		PORT_TEST(a_node_with_other_shares_is_not_listed),
 		PORT_TEST(a_gateway_without_a_current_table_names_itself),
 		PORT_TEST(scans_and_flushes_cover_one_share),
+		PORT_TEST(a_scan_stops_after_its_client_has_left),
+		PORT_TEST(a_gateway_that_defers_keeps_its_share),
 		PORT_TEST(long_keys_belong_to_their_own_slots),
 		PORT_TEST(concurrent_flushes_of_all_shares_delete_everything),
 		PORT_TEST(other_databases_are_out_of_reach),

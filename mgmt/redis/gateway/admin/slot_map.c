@@ -56,7 +56,7 @@ static void follow_primary(struct slot_map *m, bool is_current)
 	m->master[0] = (uint8_t)t->own;
 	m->nodes = (uint8_t)(1u << t->own);
 	for (uint8_t n = NODES_MAX; n-- > 0;) {
-		if (!(t->node[n].flags & (GATEWAY_READY | GATEWAY_PRIMARY)) ||
+		if (!(t->node[n].flags & (GATEWAY_SERVES | GATEWAY_PRIMARY)) ||
 		    first_port(m, n) == 0)
 			continue;
 		m->nodes |= (uint8_t)(1u << n);
@@ -80,7 +80,7 @@ static void spread_shares(struct slot_map *m, const struct share *own, bool is_c
 	uint8_t self = (uint8_t)(1u << m->table.own);
 
 	for (uint8_t n = 0; n < NODES_MAX; n++)
-		if ((m->table.node[n].flags & GATEWAY_READY) && has_same_shares(m, own, n))
+		if ((m->table.node[n].flags & GATEWAY_SERVES) && has_same_shares(m, own, n))
 			m->nodes |= (uint8_t)(1u << n);
 	if (is_current && m->nodes != 0) {
 		slot_map_assign(m->nodes, m->share_count, m->master);
