@@ -329,6 +329,7 @@ unit_tests = [
   {'name': 'shared_config', 'deps': cairnd_dep},
   {'name': 'down_notice', 'deps': cairnd_dep},
   {'name': 'api', 'deps': cairnd_dep},
+  {'name': 'resources', 'deps': cairnd_dep},
   {'name': 'regions', 'deps': cairnd_dep},
   {'name': 'api_latency', 'deps': cairnd_dep},
   {'name': 'metrics', 'deps': cairnd_dep},

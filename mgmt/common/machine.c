@@ -180,6 +180,14 @@ uint64_t machine_huge_bytes(const char *root)
 	return read_number(root, "proc/meminfo", "Hugetlb:", 0) << 10;
 }
 
+uint64_t machine_idle_huge_bytes(const char *root)
+{
+	uint64_t pages = read_number(root, "proc/meminfo", "HugePages_Free:", 0);
+
+	pages -= min_u64(pages, read_number(root, "proc/meminfo", "HugePages_Rsvd:", 0));
+	return pages * read_number(root, "proc/meminfo", "Hugepagesize:", 0) << 10;
+}
+
 struct machine_limit machine_mapping_limit(void)
 {
 	struct rlimit data = { RLIM_INFINITY, 0 }, space = { RLIM_INFINITY, 0 };

@@ -26,6 +26,9 @@ bool machine_is_short_by_limit(const char *root);
 /* Returns the size of all reserved huge pages, whether they are in use or not. */
 uint64_t machine_huge_bytes(const char *root);
 
+/* Returns the size of those that no process uses or has mapped. */
+uint64_t machine_idle_huge_bytes(const char *root);
+
 struct machine_limit {
 	uint64_t bytes; /* or MACHINE_UNLIMITED */
 	const char *name;

@@ -81,7 +81,7 @@ def move(w, queues, vlan):
               f"the gateway of {server.name} writes")
         status = status_of(server)
         expect((status["ports"][0]["xdp"], status["dataplane"]["path"]) ==
-               ("native", "partial-bypass"), str(status))
+               ("native", "partial-bypass") and "CAIRN-0168" not in str(status), str(status))
     ctl(w, "status", "-o", "table", text="uses af_xdp:eth0 in native mode")
 
 
@@ -124,6 +124,9 @@ def refusals(w):
     status = status_of(server)
     expect((status["ports"][0]["xdp"], status["dataplane"]["path"]) == ("generic", "kernel"),
            f"generic XDP is no bypass: {status}")
+    notices = {notice["id"]: str(notice) for notice in status["notices"]}
+    expect("MTU" in notices.get("CAIRN-0168", "").partition("refuses XDP")[2].partition("'")[0],
+           f"a notice has the driver's reason: {notices}")
     ctl(w, "cluster", "device", "udp:", "--yes")
     expect(not program_of(server), "leaving af_xdp: removes the filter")
 

@@ -95,11 +95,11 @@ static void check_disk(const struct config *c, struct problem *p)
 }
 
 /* Before release 0.6.0, a node took pages that were reserved by hand. Now it adds its own. */
-static void check_pages(const struct api_view *view, struct problem *p)
+void resources_check_pages(const char *root, const struct api_view *view, struct problem *p)
 {
-	uint64_t page_bytes = hugepage_default_bytes("");
+	uint64_t page_bytes = hugepage_default_bytes(root);
 	uint64_t own = pages_needed(view->config, page_bytes) * page_bytes;
-	uint64_t idle = hugepage_available_bytes("");
+	uint64_t idle = machine_idle_huge_bytes(root);
 
 	if (getenv(PAGES_VARIABLE) && view->region->memory_huge && own != 0 && idle >= own)
 		problem_set(p, PROBLEM_PAGES_IDLE,
@@ -120,7 +120,7 @@ void resources_poll(struct resources *r, const struct api_view *view)
 		return;
 	r->checked_ns = view->now_ns;
 	check_memory(view, &r->memory);
-	check_pages(view, &r->pages);
+	resources_check_pages("", view, &r->pages);
 	/* The disk of a node that does not serve may hang, which would block cairnd. */
 	if (view->redis && view->redis->node_serves)
 		check_disk(view->config, &r->disk);

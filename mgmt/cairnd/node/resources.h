@@ -19,6 +19,9 @@ struct resources {
 /* Call in every event loop iteration. It reads files only every few seconds. */
 void resources_poll(struct resources *r, const struct api_view *view);
 
+/* The part of resources_poll that sets r->pages. `root` is as in machine.h. */
+void resources_check_pages(const char *root, const struct api_view *view, struct problem *p);
+
 /* Returns the memory that appears free, but that the dataplane will take as its stores fill. */
 uint64_t resources_unpopulated_bytes(const struct api_view *view);
 
