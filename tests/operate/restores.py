@@ -151,6 +151,15 @@ def await_later_backup(w):
         time.sleep(0.5)
 
 
+def check_finished(w, words, environment):
+    """On another machine, the command must not pass the finished restore off as a new one."""
+    other = HOME / "other"
+    result = w.ctl(*words, "--dry-run", **environment | {"CAIRN_CONFIG_DIR": other})
+    shutil.rmtree(other, ignore_errors=True)
+    if "although a later one exists" in result.err:
+        w.violate("backup", f"a finished restore is repeated with its old state: {result}")
+
+
 def restore_interrupted(w, name, delay):
     """The same command completes an interrupted restore, although the backups have continued."""
     if not list_copy(w)[0]:
@@ -164,6 +173,7 @@ def restore_interrupted(w, name, delay):
     is_deleted = re.search("CAIRN-0680.*has no backup as of", result.err)
     if result.code == 0:
         check_state(w, f"{first}\n{result}\n", 1, time.time())
+        check_finished(w, words, environment)
     elif not is_excused(w, result) and not is_deleted:
         w.violate("backup", f"an interrupted restore cannot be repeated: {first}\n{result}")
     return end_drill(w, result, environment)

@@ -34,6 +34,14 @@ if [[ $(tr '\0' ' ' < /proc/$PPID/cmdline) == *"$KILL_AT"* ]]; then
 fi
 exec ssh "$@"
 """
+# Stands in for ssh. Runs $MEANWHILE once, before the first request that contains $BEFORE.
+MEDDLER = r"""#!/bin/bash
+if [[ $(tr '\0' ' ' < /proc/$PPID/cmdline) == *"$BEFORE"* ]] && mkdir /root/meddled 2> /dev/null
+then
+    env -u CAIRN_SSH bash -c "$MEANWHILE" < /dev/null >&2 || exit 255
+fi
+exec ssh "$@"
+"""
 # Stands in for ssh. Passes on the first BYTES of a restore, reports that, and waits for the test.
 THROTTLE = r"""#!/bin/bash
 [[ $(tr '\0' ' ' < /proc/$PPID/cmdline) == *" restore "* ]] || exec ssh "$@"
@@ -331,6 +339,20 @@ def test_outdated(desk, servers):
     refused(desk, servers[1:2], f"{add(servers[1])} --set node.name=later", 5, "may hold data")
 
 
+def test_changed_meanwhile(desk, servers):
+    """Settings change after node add has made its plan. The two timers are valid only together."""
+    desk.shell(f"cairnctl cluster create root@node0 {SMALL} --set net.join_mib_s=7")
+    desk.write("/root/meddler", MEDDLER, "755")
+    change = ("cairnctl config set timers.heartbeat_us=160000 timers.election_us=800000 --force -y "
+              "&& cairnctl config unset net.join_mib_s --force -y")
+    desk.shell(f"BEFORE='provision apply' MEANWHILE='{change}' CAIRN_SSH=/root/meddler "
+               f"{add(servers[1])}; code=$?; rmdir meddled && exit $code")
+    config = servers[1].shell("cat /etc/cairn/node.toml").stdout
+    expect("heartbeat_us = 160000" in config and "election_us = 800000" in config, config)
+    expect("join_mib_s" not in config, config)
+    await_health(desk, servers[:2])
+
+
 def test_reused(desk, servers):
     """A new node takes the ID and name of the one that an interrupted command was to replace."""
     desk.shell(CREATE)
@@ -527,9 +549,9 @@ def test(build, names):
         on_all(servers, lambda server: install(server, "cairn", "cairn-tools"))
         desk.write("/root/killer", KILLER, "755")
         for name in names or ("refusals", "options", "sudo", "create", "power", "replace",
-                              "changed_options", "outdated", "reused", "unsecured", "restore",
-                              "restore_hosted", "old_xdp", "single_xdp", "abandoned",
-                              "restore_full", "until"):
+                              "changed_options", "outdated", "changed_meanwhile", "reused",
+                              "unsecured", "restore", "restore_hosted", "old_xdp", "single_xdp",
+                              "abandoned", "restore_full", "until"):
             globals()["test_" + name](desk, servers)
             note(f"passed: {name}")
             reset(desk, servers)

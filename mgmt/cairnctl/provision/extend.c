@@ -685,43 +685,64 @@ static void await_rollout(const struct extend *e)
 	}
 }
 
+/* Some settings are valid only together, so each command carries as many as it can. */
+static int change_node(const struct extend *e, const char *verb, const json_t *settings)
+{
+	for (size_t next = 0; next < json_array_size(settings);) {
+		const char *words[SSH_WORDS_MAX + 1] = { "config", verb, "--yes", wait_option(e),
+							 pool_text("--node=%u", e->host.node) };
+		struct process c = { .show_errors = true };
+		const char *list = "";
+		size_t count = 0;
+
+		while (words[count])
+			count++;
+		for (; count < SSH_WORDS_MAX && next < json_array_size(settings); count++) {
+			words[count] = json_string_value(json_array_get(settings, next++));
+			list = pool_text("%s '%s'", list, words[count]);
+		}
+		output_note("%s: copying what has changed meanwhile:%s", fleet_name(&e->host),
+			    list);
+		if (hosts_run(e->host.name, words, &c))
+			return output_fail(CTL_EXIT_FAILED, "CAIRN-0926",
+					   pool_text("run: cairnctl config %s%s", verb, list),
+					   "%s is in service, but still has the previous settings",
+					   plan_node_name(&e->host));
+	}
+	return CTL_EXIT_OK;
+}
+
 /* `config set` does not reach a node that was not a member when that command began. */
 static int follow_model(const struct extend *e)
 {
+	json_t *set = pool_keep(json_array()), *unset = pool_keep(json_array()), *value;
 	struct fleet_host model = { .name = e->model.name };
 	const char *name;
-	json_t *value;
 
 	if (!e->config)
 		return CTL_EXIT_OK;
 	await_rollout(e);
-	int rc = fleet_inspect(&model, STEP_DATA_DEFAULT);
-
-	if (rc)
-		return rc;
+	if (fleet_inspect(&model, STEP_DATA_DEFAULT) != CTL_EXIT_OK) {
+		output_note(
+			"warning: %s is in service, but may lack settings that have changed "
+			"meanwhile; compare them with cairnctl config get",
+			plan_node_name(&e->host));
+		return CTL_EXIT_OK;
+	}
 	json_t *changes = inherit_changes(&e->model, json_object_get(model.facts, "settings"),
 					  &e->host, e->overrides);
 
 	json_object_foreach(changes, name, value)
 	{
-		const char *text = json_string_value(value), *verb = text ? "set" : "unset";
-		const char *setting = text ? pool_text("%s=%s", name, text) : name;
-		const char *node = pool_text("--node=%u", e->host.node);
-		struct process c = { .show_errors = true };
-
-		output_note("%s: copying %s, which has changed meanwhile", fleet_name(&e->host),
-			    name);
-		if (hosts_run(e->host.name,
-			      (const char *[]) { "config", verb, setting, node, "--yes",
-						 wait_option(e), NULL },
-			      &c))
-			return output_fail(
-				CTL_EXIT_FAILED, "CAIRN-0926",
-				pool_text("run: cairnctl config %s '%s'", verb, setting),
-				"%s is in service, but still has the previous value of %s",
-				plan_node_name(&e->host), name);
+		if (json_is_string(value))
+			json_array_append_new(
+				set, json_sprintf("%s=%s", name, json_string_value(value)));
+		else
+			json_array_append_new(unset, json_string(name));
 	}
-	return CTL_EXIT_OK;
+	int rc = change_node(e, "set", set);
+
+	return rc ? rc : change_node(e, "unset", unset);
 }
 
 /* ---- the command ----------------------------------------------------------------------------- */

@@ -275,6 +275,22 @@ static bool is_planned_for(const struct from_backup *b, const char *cluster)
 }
 
 /*
+ * The command creates its context before it restores, and completes the context last. If the
+ * cluster is open and this machine has no context, the command has therefore run elsewhere.
+ */
+static bool has_finished(const struct fleet_host *host)
+{
+	const json_t *context = context_of_cluster(ask_text(host->facts, "cluster", ""));
+	struct process health = { 0 };
+
+	if (context)
+		return json_object_get(context, "direct") != NULL;
+	int code = fleet_health(host, NULL, &health);
+
+	return code == CTL_EXIT_OK || code == CTL_EXIT_WARNINGS;
+}
+
+/*
  * The latest state and a relative time move on between two runs. An unfinished command therefore
  * returns to the instant that it first chose. One that has finished must not pass that state off
  * as the latest.
@@ -283,14 +299,15 @@ static int return_to_instant(const struct ctl_call *call, struct from_backup *b,
 			     const struct fleet_host *host)
 {
 	const char *purpose = ask_text(host->facts, "purpose", "");
-	const json_t *context = context_of_cluster(ask_text(host->facts, "cluster", ""));
 	const struct backup_request *request = backup_argument_request();
 	bool has_moved = request->until_ms == BACKUP_LATEST || backup_argument_is_relative(call);
 	uint64_t until_ms;
 
-	if (!has_moved || backup_argument_fetched()->time_ms == 0 ||
-	    json_object_get(context, "direct") || !string_starts_with(purpose, PURPOSE) ||
-	    !backup_moment_parse(purpose + strlen(PURPOSE), request->now_ms, &until_ms))
+	if (!has_moved || backup_argument_fetched()->time_ms == 0)
+		return CTL_EXIT_OK;
+	if (!string_starts_with(purpose, PURPOSE) ||
+	    !backup_moment_parse(purpose + strlen(PURPOSE), request->now_ms, &until_ms) ||
+	    has_finished(host))
 		return CTL_EXIT_OK;
 	output_note(
 		"warning: the earlier command began to %s, so this one continues with that "
