@@ -76,7 +76,9 @@ def expected_causes(w):
         elif w.model.is_surely(("stopped", node), True):
             causes[node] = "CAIRN-0108"
         elif w.model.is_surely(("drained", node), True) and w.is_writable:
-            causes[node] = "CAIRN-0113"
+            # Health names the drain only once the node runs.
+            may_be_stopped = w.model.allows(("stopped", node), True)
+            causes[node] = "CAIRN-0113|CAIRN-0108" if may_be_stopped else "CAIRN-0113"
     return {node: cause for node, cause in causes.items() if cause is not None}
 
 

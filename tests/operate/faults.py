@@ -20,7 +20,7 @@ while os.WIFSTOPPED(os.waitpid(int(sys.argv[1]), 0)[1]):
     pass
 """
 LONGEST_LEASE_SECONDS = 3.5
-NO_LOG = "CAIRN-0202"
+NO_LOG = "CAIRN-0202|CAIRN-0106.* not formatted"  # the latter after the node was stopped
 
 
 @dataclass

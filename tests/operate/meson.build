@@ -9,7 +9,8 @@ if not meson.is_cross_build() and get_option('b_sanitize') == 'none'
       suite: ['smoke', 'short', 'operator'], is_parallel: false, timeout: 120, depends: product)
   endforeach
   foreach name : ['access', 'drained_raft_voter', 'host_changes', 'hosted_ports', 'intent',
-                  'move_stopped_node', 'settings_differ', 'stopped_witness', 'unplugged_witness']
+                  'memory_shortage', 'move_stopped_node', 'settings_differ', 'stopped_witness',
+                  'unplugged_witness']
     test('operator_' + name, python, args: operate + ['--replay', files('scripts' / name + '.txt')],
       suite: ['smoke', 'operator'], is_parallel: false, timeout: 300, depends: product)
   endforeach

@@ -24,6 +24,11 @@ mkdir -p /usr/local/lib/cairn
 echo {version} > /usr/local/lib/cairn/version
 systemctl daemon-reload
 """
+# The unit's sandbox mounts a new /proc, which lacks the files that the test replaces.
+SERVICE = """[Service]
+Environment=LD_PRELOAD=/srv/bin/libskew.so SKEW_FILE=/etc/skew
+BindReadOnlyPaths=/run/meminfo:/proc/meminfo /run/boot_id:/proc/sys/kernel/random/boot_id
+"""
 
 
 def source_of(build):
@@ -42,7 +47,7 @@ def unit_of(build):
     unit = unit.replace("@bindir@", "/usr/bin").replace("@sysconfdir@", "/etc")
     # The node starts once power_on has connected the network and the disk.
     unit = re.sub(r"^\[Unit]$", "[Unit]\nConditionPathExists=/run/boot_id", unit, flags=re.M)
-    return unit + "[Service]\nEnvironment=LD_PRELOAD=/srv/bin/libskew.so SKEW_FILE=/etc/skew\n"
+    return unit + SERVICE
 
 
 def provide(build, directory):
