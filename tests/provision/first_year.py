@@ -17,7 +17,6 @@ from hosts import (ROOT, SMALL, TIMERS, Host, expect, install, machines, main, n
                    until, upgraded)
 
 BACKUPS = "guides/backup.md"
-REHEARSAL = "guides/rehearse-restore.md"
 REMOTE = "guides/remote-access.md"
 NEW_ADDRESS = "10.77.0.151"  # as in the manual
 REDIS = "REDISCLI_AUTH=$(cat cairn.password) redis-cli --tls --cacert server.pem"
@@ -111,8 +110,8 @@ def create_bystanders(admin, colleague, server):
     colleague.run(f"cairnctl backups schedule far:staging --keep 1 --at {much_later}")
     colleague.follow(REMOTE, "context set", {" bob@.*": " bob@node1"})
 
-    admin.follow(REHEARSAL, "lab up", options="--nodes 1")
-    admin.follow(REHEARSAL, "backups restore far:cairn --context lab")
+    admin.follow(BACKUPS, "lab up", options="--nodes 1")
+    admin.follow(BACKUPS, "backups restore far:cairn --context lab")
     expect("CAIRN-0530" in admin.run("cairnctl kv del --prefix orders/ --yes", code=2).stderr,
            "the forgotten lab makes the target ambiguous")
     admin.context, colleague.context = "cairn", "prod"
@@ -212,7 +211,7 @@ def test(build, _args):
         maintenance(admin, colleague, servers[:4])
         disaster(admin, servers[:2] + servers[3:4], servers[4:])
         stored = admin.stored()
-        admin.follow("guides/destroy-cluster.md", "cluster destroy", {"cairn$": "cairn-2"}, "--yes")
+        admin.follow("guides/create-cluster.md", "cluster destroy", {"cairn$": "cairn-2"}, "--yes")
         expect(on_all(servers[4:], Host.files) == blank, "the machines are blank again")
         expect(admin.stored() == stored, "the backups outlive the cluster")
         expect(bystanders() == before, f"the other cluster and the lab still have {before}")

@@ -50,7 +50,7 @@ def check_secured(desk, servers):
 def rehearse(desk):
     """A directory stands in for the remote."""
     desk.shell("cairnctl backups take sealed && cairnctl kv put greeting changed")
-    for command in documented("guides/rehearse-restore.md", "Rehearsing a restore"):
+    for command in documented("guides/backup.md", "Rehearsing a restore"):
         desk.shell(command.replace("far:cairn", "sealed"))
     expect(desk.shell("cairnctl kv get greeting --context lab").stdout == "hello\n", "the lab")
     desk.shell("cairnctl lab down")

@@ -292,7 +292,8 @@ def backup_left(operator):
     operator.lab.ctl("lab", "kill", "all", code=0)
     lose(operator.lab, 0, 1, 2)
     operator.leads_to("Restoring onto the same nodes")
-    operator.run_block("Restoring onto the same nodes")
+    operator.run_block("Restoring onto the same nodes", words={"far:cairn": "monday"})
+    operator.run_block("Restoring onto the same nodes", 1)
     check_keys(operator, 0, 1, 2)
     await_healthy(operator)
 
