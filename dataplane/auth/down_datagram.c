@@ -64,14 +64,31 @@ bool down_notice_decode(const uint8_t *data, size_t bytes, struct down_notice *r
 	return true;
 }
 
-void down_notice_sign(uint8_t data[DOWN_NOTICE_SIGNED_BYTES], const struct keyring *keys)
+/* Fills in the MACs of `data`, one for each secret, over the first `bytes` of `message`. */
+static void add_macs(uint8_t data[DOWN_NOTICE_SIGNED_BYTES], const uint8_t *message, size_t bytes,
+		     const struct keyring *keys)
 {
 	const struct credential *c = &keys->node.credential;
 
 	for (size_t i = 0; i < KEYRING_SECRETS; i++)
-		crypto_derive(c->secret[i % c->secret_count], "cairn down notice", data,
-			      DOWN_NOTICE_BYTES, data + DOWN_NOTICE_BYTES + i * CRYPTO_TAG_BYTES,
-			      CRYPTO_TAG_BYTES);
+		crypto_derive(c->secret[i % c->secret_count], "cairn down notice", message, bytes,
+			      data + DOWN_NOTICE_BYTES + i * CRYPTO_TAG_BYTES, CRYPTO_TAG_BYTES);
+}
+
+static bool share_mac(const uint8_t a[DOWN_NOTICE_SIGNED_BYTES],
+		      const uint8_t b[DOWN_NOTICE_SIGNED_BYTES])
+{
+	for (size_t i = DOWN_NOTICE_BYTES; i < DOWN_NOTICE_SIGNED_BYTES; i += CRYPTO_TAG_BYTES)
+		for (size_t j = DOWN_NOTICE_BYTES; j < DOWN_NOTICE_SIGNED_BYTES;
+		     j += CRYPTO_TAG_BYTES)
+			if (crypto_tags_equal(a + i, b + j))
+				return true;
+	return false;
+}
+
+void down_notice_sign(uint8_t data[DOWN_NOTICE_SIGNED_BYTES], const struct keyring *keys)
+{
+	add_macs(data, data, DOWN_NOTICE_BYTES, keys);
 }
 
 bool down_notice_is_authentic(const uint8_t *data, size_t bytes, const struct keyring *keys)
@@ -81,9 +98,24 @@ bool down_notice_is_authentic(const uint8_t *data, size_t bytes, const struct ke
 	if (bytes != sizeof(expected))
 		return bytes == DOWN_NOTICE_BYTES && !keys->nodes_required;
 	down_notice_sign(memcpy(expected, data, DOWN_NOTICE_BYTES), keys);
-	for (size_t i = DOWN_NOTICE_BYTES; i < bytes; i += CRYPTO_TAG_BYTES)
-		for (size_t j = DOWN_NOTICE_BYTES; j < bytes; j += CRYPTO_TAG_BYTES)
-			if (crypto_tags_equal(expected + i, data + j))
-				return true;
-	return false;
+	return share_mac(expected, data);
+}
+
+void down_notice_sign_direct(uint8_t data[DOWN_NOTICE_SIGNED_BYTES], uint32_t instance_id,
+			     const struct keyring *keys)
+{
+	uint8_t message[DOWN_NOTICE_BYTES + sizeof(instance_id)];
+
+	memcpy(message, data, DOWN_NOTICE_BYTES);
+	store_u32(message + DOWN_NOTICE_BYTES, instance_id);
+	add_macs(data, message, sizeof(message), keys);
+}
+
+bool down_notice_is_authentic_direct(const uint8_t data[DOWN_NOTICE_SIGNED_BYTES],
+				     uint32_t instance_id, const struct keyring *keys)
+{
+	uint8_t expected[DOWN_NOTICE_SIGNED_BYTES];
+
+	down_notice_sign_direct(memcpy(expected, data, DOWN_NOTICE_BYTES), instance_id, keys);
+	return share_mac(expected, data);
 }

@@ -38,4 +38,14 @@ bool down_notice_decode(const uint8_t *data, size_t bytes, struct down_notice *r
 void down_notice_sign(uint8_t data[DOWN_NOTICE_SIGNED_BYTES], const struct keyring *keys);
 bool down_notice_is_authentic(const uint8_t *data, size_t bytes, const struct keyring *keys);
 
+/*
+ * The same for a notice to a data port, which may come from any address. Its MACs also cover the
+ * instance ID of the process, because a clone of the cluster has the same keys and disk IDs, and
+ * may reach the same incarnations.
+ */
+void down_notice_sign_direct(uint8_t data[DOWN_NOTICE_SIGNED_BYTES], uint32_t instance_id,
+			     const struct keyring *keys);
+bool down_notice_is_authentic_direct(const uint8_t data[DOWN_NOTICE_SIGNED_BYTES],
+				     uint32_t instance_id, const struct keyring *keys);
+
 #endif

@@ -22,8 +22,7 @@ static __attribute__((noinline)) void on_down_notice(struct rx *rx, const struct
 {
 	struct guard *g = rx->base->guard;
 
-	if (g->keys && !g->outdated &&
-	    !notices_receive(rx->service, g->keys, info->source.ip, info->payload))
+	if (g->keys && !g->outdated && !notices_receive(rx->service, g->keys, info->payload))
 		guard_reject(g, GUARD_unauthenticated, info->source.ip);
 }
 

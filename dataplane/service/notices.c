@@ -13,27 +13,22 @@ static bool names_known_process(const struct view_service *s, const struct down_
 		return false;
 	if (node->want == WANT_NONE || node->disk_id != notice->disk_id)
 		return false;
-	return notice->incarnation == node->incarnation || notice->incarnation == heard;
+	return notice->incarnation == heard &&
+	       membership_instance_id(s->membership, notice->node) != 0;
 }
 
-/* A clone of the cluster has the same keys and disk IDs, and may reach the same incarnations. */
-static bool is_from_its_node(const struct view_service *s, const struct down_notice *notice,
-			     uint32_t source_ip)
-{
-	return membership_state(s->membership)->node[notice->node].ip == source_ip;
-}
-
-bool notices_receive(struct view_service *s, const struct keyring *keys, uint32_t source_ip,
-		     const uint8_t *data)
+bool notices_receive(struct view_service *s, const struct keyring *keys, const uint8_t *data)
 {
 	struct down_notice notice;
 
 	if (!s->membership || !down_notice_decode(data, DOWN_NOTICE_BYTES, &notice))
 		return true;
-	if (!names_known_process(s, &notice) || !is_from_its_node(s, &notice, source_ip) ||
-	    notice.incarnation <= s->noticed[notice.node])
+	if (!names_known_process(s, &notice) || notice.incarnation <= s->noticed[notice.node])
 		return true;
-	if (!down_notice_is_authentic(data, DOWN_NOTICE_SIGNED_BYTES, keys))
+
+	const uint32_t instance_id = membership_instance_id(s->membership, notice.node);
+
+	if (!down_notice_is_authentic_direct(data, instance_id, keys))
 		return false;
 	s->noticed[notice.node] = notice.incarnation;
 	s->notices_due |= (uint8_t)(1u << notice.node);

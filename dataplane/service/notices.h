@@ -9,10 +9,9 @@ struct view_service;
 
 /*
  * Takes a datagram for which down_notice_is_signed holds. The view service learns of it in its next
- * poll, provided that it is authentic, names a known incarnation of a peer's registered disk, and
- * comes from that peer's address. Returns false if it fails only the check of authenticity.
+ * poll, provided that it names the latest known process of a peer's registered disk, and is signed
+ * for that process. Returns false if it fails only the check of authenticity.
  */
-bool notices_receive(struct view_service *s, const struct keyring *keys, uint32_t source_ip,
-		     const uint8_t *data);
+bool notices_receive(struct view_service *s, const struct keyring *keys, const uint8_t *data);
 
 #endif

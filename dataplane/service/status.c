@@ -199,6 +199,7 @@ static void publish(struct view_service *s)
 		.forgot = membership_forgot(m),
 		.rivals = rivals_of(m),
 		.evidence = membership_evidence(m),
+		.instance_id = membership_instance_id(m, s->base->sb.node),
 		.suspects = membership_suspects(m),
 		.awaited = membership_awaits_founders(m) ? CONTROL_WAITS : membership_awaited(m),
 	};

@@ -705,6 +705,11 @@ const struct membership_peer *membership_peer(const struct membership *m, uint8_
 	return &m->peer[node];
 }
 
+uint32_t membership_instance_id(const struct membership *m, uint8_t node)
+{
+	return node == m->config.node ? m->config.life : m->life[node].life;
+}
+
 bool membership_has_exited(const struct membership *m, uint8_t node)
 {
 	return watch_is_down(m, node);

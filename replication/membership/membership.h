@@ -434,6 +434,9 @@ uint64_t membership_pause_ns(const struct membership *m);
  */
 uint8_t membership_leader(const struct membership *m);
 
+/* Returns the instance ID of the node's latest known process, or 0 if that is unknown. */
+uint32_t membership_instance_id(const struct membership *m, uint8_t node);
+
 /* Returns whether the node's latest known process has announced its end. */
 bool membership_has_exited(const struct membership *m, uint8_t node);
 

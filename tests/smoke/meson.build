@@ -43,6 +43,7 @@ smoke_tests = {
     'membership': {'timeout': 240},
     'networks': {'timeout': 120},
     'notices': {'timeout': 180},
+    'notices_af_packet': {'timeout': 180, 'script': 'notices', 'args': 'af_packet'},
     'offload': {'timeout': 400},
     'own_machine': {'timeout': 120},
     'ports': {'timeout': 90, 'engines': ['hermes']},

@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "mgmt/common/log.h"
+#include "replication/core/base.h"
 
 #define SENDER_TIMES	4u	  /* when all are lost, the others wait for the lease */
 #define SENDER_AGAIN_NS 20000000u /* after the first; each pause is twice the one before */
@@ -57,12 +58,16 @@ static void send_all(const struct down_sender *s, const uint8_t *data, size_t by
 	}
 }
 
-/* The socket is bound to the data address, so that a notice takes the path of the node's frames. */
+/*
+ * With the udp: device, the kernel has the data address, and a notice takes the path of the node's
+ * frames. With other devices, it reaches the peers as a client on this machine would.
+ */
 static void send_to_dataplanes(const struct down_sender *s, const uint8_t *data, size_t bytes)
 {
 	const struct config *c = s->config;
-	int fd = config_endpoint_bind(&(struct config_endpoint) { .ip = c->net_address.ip },
-				      SOCK_DGRAM);
+	const struct config_endpoint source = { .ip = c->net_address.ip };
+	int fd = config_is_udp(c) ? config_endpoint_bind(&source, SOCK_DGRAM)
+				  : socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
 
 	if (fd < 0)
 		return;
@@ -79,11 +84,13 @@ static void send_to_dataplanes(const struct down_sender *s, const uint8_t *data,
 	close(fd);
 }
 
-/* Only with the udp: device does the kernel have the data address. */
-static bool reaches_dataplanes(const struct down_sender *s, const struct membership_state *state)
+/* The addresses of a memif: network exist only in shared memory, so the kernel has no route. */
+static bool reaches_dataplanes(const struct down_sender *s, const struct control_status *status)
 {
-	return s->keys.loaded && config_is_udp(s->config) &&
-	       membership_supports(state, FEATURE_DIRECT_NOTICES);
+	const bool can_sign = s->keys.loaded && status->instance_id != 0;
+
+	return can_sign && !string_starts_with(s->config->net_device, "memif") &&
+	       membership_supports(&status->state, FEATURE_DIRECT_NOTICES);
 }
 
 /* While nodes are optional, some peers may understand only the unsigned form. */
@@ -98,15 +105,15 @@ static void send_notice(struct down_sender *s)
 	if (s->keys.loaded) {
 		down_notice_sign(data, &s->keys.keys);
 		send_all(s, data, sizeof(data));
-		if (config_is_udp(s->config))
-			send_to_dataplanes(s, data, sizeof(data));
+		down_notice_sign_direct(data, s->instance_id, &s->keys.keys);
+		send_to_dataplanes(s, data, sizeof(data));
 	}
 }
 
 void down_sender_tell(struct down_sender *s, const struct service *service, uint64_t now_ns)
 {
 	const struct membership_state *state = &service->status.state;
-	const bool is_direct = service->known && reaches_dataplanes(s, state);
+	const bool is_direct = service->known && reaches_dataplanes(s, &service->status);
 	struct down_notice o;
 
 	if ((s->fd < 0 && !is_direct) || !service->known ||
@@ -114,6 +121,7 @@ void down_sender_tell(struct down_sender *s, const struct service *service, uint
 	    (o.incarnation == s->last.incarnation && o.disk_id == s->last.disk_id))
 		return;
 	s->last = o;
+	s->instance_id = service->status.instance_id;
 	for (uint8_t n = 0; n < NODES_MAX; n++) {
 		const bool is_peer = n != o.node && state->node[n].want != WANT_NONE;
 

@@ -2,9 +2,9 @@
 /*
  * down_sender.h: sends and receives down notices (down_notice.h): tells the other nodes' cairnd
  * when the dataplane of this node has ended, and the view service of this node when another one's
- * has. With a key file and the udp: device, it also sends its notices to the peers' data ports,
- * which needs no configuration. A datagram may be lost, so each is sent a few times within a tenth
- * of a second. Time is a parameter; the caller polls fd for input.
+ * has. With a key file, it also sends its notices to the peers' data ports, which needs no
+ * configuration. A datagram may be lost, so each is sent a few times within a tenth of a second.
+ * Time is a parameter; the caller polls fd for input.
  */
 #ifndef CAIRN_MGMT_CAIRND_DOWN_SENDER_H
 #define CAIRN_MGMT_CAIRND_DOWN_SENDER_H
@@ -18,6 +18,7 @@ struct down_sender {
 	int fd;			/* -1: [control] listen is empty, or cannot be used */
 	struct problem problem; /* why not; id NONE */
 	struct down_notice last;
+	uint32_t instance_id;	     /* of the process that it names */
 	uint32_t data_ip[NODES_MAX]; /* of the dataplanes that also get it; otherwise 0 */
 	uint32_t left;		     /* how often it is still to be sent */
 	uint64_t next_ns;

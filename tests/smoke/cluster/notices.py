@@ -1,6 +1,8 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""notices.py BUILD_DIR: with a key file and the udp: device, down notices need no configuration."""
+"""notices.py BUILD_DIR [af_packet]: with a key file, down notices need no configuration.
+
+The nodes use the udp: device, or the named one, which needs root."""
 import os
 import re
 import signal
@@ -8,7 +10,9 @@ import sys
 from pathlib import Path
 
 sys.path.insert(1, str(Path(__file__).resolve().parents[2]))
+from harness.cabling import run
 from harness.lab import expect, main, until
+from harness.namespaces import isolate
 from harness.resp import Lab
 
 
@@ -22,15 +26,27 @@ def remove_control_addresses(lab):
     lab.ctl("lab", "start", code=0)
 
 
+def add_host_addresses(lab):
+    """Gives each machine an address of its own beside the dataplane's, as a real server has."""
+    for node, namespace in enumerate(lab.description()["netns"][:3]):
+        run(f"ip -n {namespace} address add 10.77.0.{101 + node}/24 dev eth0")
+
+
 def has_exited(lab, observer, node):
     status = lab.status(*lab.socket(observer))
     return status["members"][node]["exited"]
 
 
-def test(build, _args):
+def test(build, args):
+    if args:
+        isolate()
     with Lab(build) as lab:
-        lab.up_patient("--links", "udp")
-        remove_control_addresses(lab)
+        if args:
+            lab.up_patient("--links", "veth")
+            add_host_addresses(lab)
+        else:
+            lab.up_patient("--links", "udp")
+            remove_control_addresses(lab)
         until(lambda: lab.status()["cluster"]["version"] == lab.members()[0]["release"], 60,
               "the cluster has its version")
         lab.ctl("kv", "put", "key", "before", code=0)

@@ -16,6 +16,8 @@ static int begin(void **state)
 	keys.node.credential = (struct credential) { .secret_count = 1, .secret = { { 1 } } };
 	other_keys.node.credential = (struct credential) { .secret_count = 1, .secret = { { 2 } } };
 	make_rig(3, 0, 1, false);
+	for (uint8_t n = 0; n < 3; n++)
+		rig.node[n].config.membership.life = membership_life(n);
 	start_all(3);
 	await(0x7);
 	turn(100 * MS);
@@ -37,24 +39,25 @@ static struct down_notice true_notice(void)
 }
 
 /* Returns whether node 0 then believes that the process has exited. */
-static bool deliver_from(uint8_t source, struct down_notice notice, const struct keyring *signer)
+static bool deliver_for(uint32_t instance_id, struct down_notice notice,
+			const struct keyring *signer)
 {
-	const uint32_t ip = membership_state(service(0))->node[source].ip;
+	const bool is_authentic = signer == &keys && instance_id == membership_life(VICTIM);
 	uint8_t data[DOWN_NOTICE_SIGNED_BYTES];
 
 	down_notice_encode(data, &notice);
-	down_notice_sign(data, signer);
+	down_notice_sign_direct(data, instance_id, signer);
 	assert_true(down_notice_is_signed(data, sizeof(data)));
 	for (uint8_t n = 0; n < VICTIM; n++)
-		assert_int_equal(notices_receive(&rig.node[n].worker[0]->service, &keys, ip, data),
-				 signer == &keys);
+		assert_int_equal(notices_receive(&rig.node[n].worker[0]->service, &keys, data),
+				 is_authentic);
 	turn(TURN_NS);
 	return membership_has_exited(service(0), VICTIM);
 }
 
 static bool deliver(struct down_notice notice, const struct keyring *signer)
 {
-	return deliver_from(VICTIM, notice, signer);
+	return deliver_for(membership_life(VICTIM), notice, signer);
 }
 
 static void true_notice_ends_the_wait(void **state)
@@ -74,7 +77,7 @@ static void false_notices_change_nothing(void **state)
 
 	(void)state;
 	assert_false(deliver(true_notice(), &other_keys));
-	assert_false(deliver_from(1, true_notice(), &keys));
+	assert_false(deliver_for(membership_life(77), true_notice(), &keys)); /* a clone */
 	wrong[0].cluster++;
 	wrong[1].disk_id ^= 1;
 	wrong[2].incarnation++;
