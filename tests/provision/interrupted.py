@@ -341,7 +341,7 @@ def test_outdated(desk, servers):
 
 def test_changed_meanwhile(desk, servers):
     """Settings change after node add has made its plan. The two timers are valid only together."""
-    desk.shell(f"cairnctl cluster create root@node0 {SMALL} --set net.join_mib_s=7")
+    desk.shell(f"cairnctl cluster create root@node0 root@node2 {SMALL} --set net.join_mib_s=7")
     desk.write("/root/meddler", MEDDLER, "755")
     change = ("cairnctl config set timers.heartbeat_us=160000 timers.election_us=800000 --force -y "
               "&& cairnctl config unset net.join_mib_s --force -y")
@@ -350,7 +350,7 @@ def test_changed_meanwhile(desk, servers):
     config = servers[1].shell("cat /etc/cairn/node.toml").stdout
     expect("heartbeat_us = 160000" in config and "election_us = 800000" in config, config)
     expect("join_mib_s" not in config, config)
-    await_health(desk, servers[:2])
+    await_health(desk, servers[:3])
 
 
 def test_reused(desk, servers):

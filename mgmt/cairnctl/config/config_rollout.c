@@ -326,6 +326,32 @@ static bool must_match(const char *name)
 	return false;
 }
 
+/* A node that differs from the others, such as one that has just joined, may catch up alone. */
+static bool is_in_effect_elsewhere(const struct rollout *o, const struct target *t,
+				   const char *name)
+{
+	const json_t *status;
+	size_t i;
+
+	json_array_foreach(o->restart.answers, i, status)
+	{
+		const struct target other = { .socket = ask_text(status, "socket", "") };
+		char error[HTTP_CLIENT_ERROR_BYTES];
+
+		if (o->as_root || status != restart_own_status(&o->restart, ask_node_id(status)) ||
+		    status == t->status)
+			continue;
+		json_t *plan = post(o, &other, NULL, error);
+		const json_t *changes = json_object_get(plan, "changes");
+		bool has_value = changes && !json_object_get(changes, name);
+
+		json_decref(plan);
+		if (has_value)
+			return true;
+	}
+	return false;
+}
+
 static int check_scope(const struct rollout *o, const struct target *t)
 {
 	bool one = args_option(o->call, "node") != NULL;
@@ -342,7 +368,9 @@ static int check_scope(const struct rollout *o, const struct target *t)
 			       !json_object_get(o->settings, name) &&
 			       json_object_get(json_object_get(t->plan, "changes"), "cpu.cores");
 
-		if (one && must_match(name) && !follows)
+		bool diverges = one && must_match(name) && !follows;
+
+		if (diverges && !is_in_effect_elsewhere(o, t, name))
 			return output_fail(CTL_EXIT_USAGE, "CAIRN-0641", "omit --node",
 					   "%s would change from %s to %s only on %s, but must be "
 					   "the same on every node" UNCHANGED,

@@ -685,12 +685,31 @@ static void await_rollout(const struct extend *e)
 	}
 }
 
+/* A restart checks every node first, so it needs all known hosts, including the new one. */
+static const char *list_hosts(const struct extend *e)
+{
+	const json_t *context = context_of_cluster(cluster_text(e->status, "id"));
+	const char *given = args_option(e->call, "hosts");
+
+	if (context)
+		return context_hosts(context);
+	if (!given)
+		given = e->model.name ? e->model.name : e->host.name;
+	bool has_new_host = strstr(pool_text(",%s,", given), pool_text(",%s,", e->host.name));
+
+	return has_new_host ? given : pool_text("%s,%s", given, e->host.name);
+}
+
 /* Some settings are valid only together, so each command carries as many as it can. */
 static int change_node(const struct extend *e, const char *verb, const json_t *settings)
 {
 	for (size_t next = 0; next < json_array_size(settings);) {
-		const char *words[SSH_WORDS_MAX + 1] = { "config", verb, "--yes", wait_option(e),
-							 pool_text("--node=%u", e->host.node) };
+		const char *words[SSH_WORDS_MAX + 1] = { "config",
+							 verb,
+							 "--yes",
+							 wait_option(e),
+							 pool_text("--node=%u", e->host.node),
+							 pool_text("--hosts=%s", list_hosts(e)) };
 		struct process c = { .show_errors = true };
 		const char *list = "";
 		size_t count = 0;
@@ -703,7 +722,7 @@ static int change_node(const struct extend *e, const char *verb, const json_t *s
 		}
 		output_note("%s: copying what has changed meanwhile:%s", fleet_name(&e->host),
 			    list);
-		if (hosts_run(e->host.name, words, &c))
+		if (hosts_run(NULL, words, &c))
 			return output_fail(CTL_EXIT_FAILED, "CAIRN-0926",
 					   pool_text("run: cairnctl config %s%s", verb, list),
 					   "%s is in service, but still has the previous settings",
