@@ -95,6 +95,9 @@ int cairnutil_backup(const struct cairnutil_options *o, bool all)
 	int rc = fd < 0 ? fd : backup_open(&r, fd);
 	char reason[BACKUP_REASON_BYTES];
 
+	if (backup_crypt_key_is_damaged())
+		fprintf(stderr, "warning: the backup key %s " BACKUP_CRYPT_DAMAGED_KEY "\n",
+			backup_crypt_key_path());
 	if (rc != 0) {
 		backup_reason(&r, rc, reason);
 		if (fd >= 0)

@@ -492,6 +492,9 @@ int backup_source_fetch(const char *source, const struct backup_request *request
 	char directory[PATH_MAX];
 	int rc = fetch(&f, directory, ret);
 
+	if (backup_crypt_key_is_damaged())
+		feedback_warn(o, "the backup key %s " BACKUP_CRYPT_DAMAGED_KEY,
+			      backup_crypt_key_path());
 	if (!rc)
 		lseek(ret->fd, 0, SEEK_SET);
 	if (f.base)

@@ -22,6 +22,8 @@
 #define TAG_BYTES      16u
 #define CHUNK_BYTES    (65536u + TAG_BYTES)
 
+#define IDENTITY_LETTERS 58u /* after the prefix: 52 for the key, and 6 for the checksum */
+
 /* Decodes 32 bytes from a text whose letters each stand for this many bits. */
 static bool decode(const char *text, const char *letters, unsigned bits, uint8_t out[KEY_BYTES])
 {
@@ -38,12 +40,46 @@ static bool decode(const char *text, const char *letters, unsigned bits, uint8_t
 	return true;
 }
 
+/* One step of Bech32's checksum (BIP 173): a polynomial remainder over 5-bit values. */
+static uint32_t checksum_add(uint32_t sum, uint32_t value)
+{
+	static const uint32_t generator[] = { 0x3b6a57b2, 0x26508e6d, 0x1ea119fa, 0x3d4233dd,
+					      0x2a1462b3 };
+	uint32_t next = (sum & 0x1ffffff) << 5 ^ value;
+
+	for (unsigned bit = 0; bit < 5; bit++)
+		if (sum >> (25 + bit) & 1)
+			next ^= generator[bit];
+	return next;
+}
+
+/* `text` follows the prefix, which the checksum covers in lower case. */
+static bool has_valid_checksum(const char *text)
+{
+	static const char prefix[] = "age-secret-key-";
+	uint32_t sum = 1;
+
+	if (strlen(text) != IDENTITY_LETTERS || strspn(text, BECH32) != IDENTITY_LETTERS)
+		return false;
+	for (const char *at = prefix; *at; at++)
+		sum = checksum_add(sum, (uint32_t)*at >> 5);
+	sum = checksum_add(sum, 0);
+	for (const char *at = prefix; *at; at++)
+		sum = checksum_add(sum, (uint32_t)*at & 31);
+	for (; *text; text++)
+		sum = checksum_add(sum, (uint32_t)(strchr(BECH32, *text) - BECH32));
+	return sum == 1;
+}
+
 bool age_add_identity(struct age_identities *ids, const char *line)
 {
 	uint8_t secret[KEY_BYTES];
 
-	if (ids->count == AGE_IDENTITIES_MAX || strncmp(line, IDENTITY, strlen(IDENTITY)) != 0 ||
-	    !decode(line + strlen(IDENTITY), BECH32, 5, secret))
+	if (strncmp(line, IDENTITY, strlen(IDENTITY)) != 0)
+		return false;
+	line += strlen(IDENTITY);
+	ids->has_bad_checksum |= !has_valid_checksum(line);
+	if (ids->count == AGE_IDENTITIES_MAX || !decode(line, BECH32, 5, secret))
 		return false;
 	ids->key[ids->count] =
 		EVP_PKEY_new_raw_private_key(EVP_PKEY_X25519, NULL, secret, sizeof(secret));

@@ -16,9 +16,13 @@
 struct age_identities {
 	struct evp_pkey_st *key[AGE_IDENTITIES_MAX];
 	size_t count;
+	bool has_bad_checksum; /* on any line that was offered */
 };
 
-/* Adds the identity on one line of a key file. Returns false if it is of another kind. */
+/*
+ * Adds the identity on one line of a key file. Returns false if it is of another kind. An identity
+ * with a wrong checksum is added too: if only the checksum is damaged, it still opens the backups.
+ */
 bool age_add_identity(struct age_identities *ids, const char *line);
 
 /*

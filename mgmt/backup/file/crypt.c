@@ -170,6 +170,11 @@ bool backup_crypt_probe(int fd)
 	return fits;
 }
 
+bool backup_crypt_key_is_damaged(void)
+{
+	return key.identities.has_bad_checksum;
+}
+
 int backup_crypt_open(const char *path)
 {
 	int fd = open(path, O_RDONLY | O_CLOEXEC), plain;

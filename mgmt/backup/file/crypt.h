@@ -36,6 +36,11 @@ int backup_crypt_decrypt(int fd);
 #define BACKUP_CRYPT_PROBE_BYTES 131072u
 bool backup_crypt_probe(int fd);
 
+/* Returns true if a decryption has read the backup key, and has found a wrong checksum in it. */
+#define BACKUP_CRYPT_DAMAGED_KEY \
+	"has a wrong checksum, so age rejects it; replace it with an intact copy"
+bool backup_crypt_key_is_damaged(void);
+
 /* Opens a file for reading, and decrypts it if necessary. */
 int backup_crypt_open(const char *path);
 

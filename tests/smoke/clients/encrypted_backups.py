@@ -65,6 +65,21 @@ def encryption(lab):
     lab.histories.clear()  # the restore has undone a deletion
 
 
+def mistyped_key(lab):
+    """Every key that age rejects for its checksum gets a warning, even if it still decrypts."""
+    backup, copy = take(lab, lab.path("mistyped")), Path(lab.path("copy.txt"))
+    key = Path(lab.env["CAIRN_CONFIG_DIR"], "backup-key.txt").read_text().split()[-1]
+
+    def mistype(index):
+        return key[:index] + ("P" if key[index] == "Q" else "Q") + key[index + 1:]
+
+    for text, code in (key, 0), (mistype(73), 0), (key[:-1], 0), (key + "Q", 0), (mistype(30), 1):
+        copy.write_text(text + "\n")
+        oracle = subprocess.run(["age-keygen", "-y", copy], capture_output=True, check=False)
+        done = lab.ctl("backups", "verify", backup, env={"CAIRN_BACKUP_KEY": str(copy)}, code=code)
+        expect(("wrong checksum" in done.err) == (oracle.returncode != 0), f"{text}: {done.err}")
+
+
 def schedule(lab, every_s):
     key = Path(lab.env["CAIRN_CONFIG_DIR"], "backup-key.txt")
     text = json.dumps({"destination": "far:cairn", "every_s": every_s, "keep": 2, "rate": 0,
@@ -234,7 +249,7 @@ def test(build, _):
         lab.up("--secure", "--wal-bytes", "1GiB")
         lab.ctl("kv", "import", "-", data=RECORDS, code=0)
         for step in (encryption, scheduled, local_schedule, omitted_options, other_key,
-                     list_and_verify, shared_destination, sized_lab):
+                     mistyped_key, list_and_verify, shared_destination, sized_lab):
             step(lab)
             note(f"passed: {step.__name__}")
 
