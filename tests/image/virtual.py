@@ -39,6 +39,9 @@ class Virtual(unittest.TestCase):
         self.assertEqual(int(envelope.find(".//{*}File").get(OVF + "size")),
                          len(files["cairn.vmdk"]))
         self.assertEqual(int(envelope.find(".//{*}Disk").get(OVF + "capacity")), 20 << 30)
+        self.assertEqual(  # as an extension, it must be optional and follow the items
+            list(envelope.find(".//{*}VirtualHardwareSection")[-1].attrib.values()),
+            ["false", "disk.EnableUUID", "TRUE"])
         (work / "a.vmdk").write_bytes(files["cairn.vmdk"])
         info = json.loads(run("qemu-img", "info", "--output=json", "a.vmdk"))
         self.assertEqual(info["virtual-size"], 20 << 30)
