@@ -45,7 +45,11 @@ if not meson.is_cross_build() and get_option('b_sanitize') == 'none'
       'smoke_targets'],
     'clients': ['smoke_backup_short', 'smoke_encrypted_backups', 'smoke_leases_short',
       'smoke_locks', 'redis_first_use'],
-    'services': ['hosted_backup_sources_hermes_redis', 'operator_access', 'redis_addresses']}
+    'nodes': ['smoke_addresses', 'smoke_confirmed', 'smoke_damaged', 'smoke_membership',
+      'smoke_networks', 'smoke_rebuilt', 'smoke_recovery', 'smoke_removed', 'smoke_start',
+      'smoke_survivors'],
+    'services': ['hosted_backup_sources_hermes_redis', 'operator_access', 'redis_addresses',
+      'redis_operated', 'redis_sentinel', 'redis_sharding']}
     test('previous_' + name, python,
       args: [files('previous_tests.py'), meson.project_build_root(), words],
       suite: ['smoke', 'previous'], is_parallel: false, timeout: 2400, depends: product)
