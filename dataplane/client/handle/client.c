@@ -24,6 +24,7 @@
 #define FAILOVER_RETRANSMITS  7u /* three requests: after 0, 1 and 3 times the first wait */
 #define OPERATIONS_DEFAULT    256u
 #define AWAY_NS		      (NS_PER_S / 4) /* longer than a busy machine holds a program up */
+#define UPKEEP_NS	      100000u /* how often an idle handle that polls does its upkeep */
 #define OWN_BYTES	      4096u
 
 _Static_assert((int)CAIRN_OK == STATUS_OK, "same numbers");
@@ -349,6 +350,7 @@ static void go_on(struct cairn *c)
 		lease_client_poll(c->leases, c->now_ns);
 	datagrams_send(c);
 	c->unsent = false;
+	c->upkeep_ns = c->now_ns;
 }
 
 /* ---- operations ---- */
@@ -694,6 +696,47 @@ static uint32_t collect(struct cairn *c, struct cairn_result *results, uint32_t 
 	return count;
 }
 
+/* Returns whether go_on has no work, unless there is input or a new operation. */
+static bool is_up_to_date(const struct cairn *c)
+{
+	bool is_recent = c->now_ns - c->upkeep_ns < UPKEEP_NS;
+	bool has_backlog = c->out.count != 0 || c->rings->paused;
+
+	return is_recent && !has_backlog && client_core_deadline_ns(c->core) > c->now_ns;
+}
+
+/*
+ * Exchanges datagrams for a handle that polls, and returns the number of results. Only the work
+ * between a submission and its send, or between a response and its result, adds to the latency.
+ * The upkeep therefore follows the send, and is left out while nothing happens.
+ */
+static uint32_t exchange_polling(struct cairn *c, struct cairn_result *results, uint32_t max)
+{
+	/* The caller may not return soon, so updates must not wait for their pace. */
+	bool has_work = pacing_allow(c->core, false) || c->unsent;
+	uint32_t count = 0;
+
+	if (has_work) {
+		c->now_ns = client_clock_ns();
+		if (is_up_to_date(c))
+			datagrams_send(c);
+		else
+			go_on(c);
+	}
+	if (datagrams_receive(c, false)) {
+		has_work = true;
+		count = collect(c, results, max);
+	}
+	if (count != 0 && client_core_open(c->core) == 0) {
+		c->unsent = true; /* no operation waits for the upkeep, so the next call does it */
+		return count;
+	}
+	if (!has_work && is_up_to_date(c))
+		return 0;
+	go_on(c);
+	return count < max ? count + collect(c, &results[count], max - count) : count;
+}
+
 uint32_t cairn_poll(struct cairn *c, struct cairn_result *results, uint32_t max)
 {
 	uint32_t count = collect(c, results, max);
@@ -701,14 +744,13 @@ uint32_t cairn_poll(struct cairn *c, struct cairn_result *results, uint32_t max)
 	bool receive = (count < max || max == 0) && !c->waited;
 
 	c->waited = c->waited && count == max && max != 0;
-	/* A polling handle sends first, because a receive would delay its requests. */
-	if (receive && c->unsent && (client_has_transport(c) || c->poll_ns != 0))
-		direct_send(c);
-	if (receive)
-		datagrams_receive(c, false);
-	else if (c->unsent)
-		c->now_ns = client_clock_ns();
-	if (receive || c->unsent) {
+	if (receive && client_polls(c)) {
+		count += exchange_polling(c, count != 0 ? &results[count] : results, max - count);
+	} else if (receive || c->unsent) {
+		if (receive)
+			datagrams_receive(c, false);
+		else
+			c->now_ns = client_clock_ns();
 		(void)pacing_allow(c->core, false); /* the caller may not return soon */
 		go_on(c);
 		if (count < max)

@@ -79,13 +79,15 @@ struct cairn {
 	uint64_t udp_sent_ns; /* when a datagram last went to the socket */
 	uint32_t *own;	      /* reads 0 in a forked child; if NULL, compare `pid` instead */
 	pid_t pid;
-	uint64_t now_ns;  /* last clock reading */
-	uint64_t tick_ns; /* coarse clock when an operation last read the time */
-	uint64_t nap_ns;  /* use a blocking receive only if more time than this remains */
-	bool quiet;	  /* the last sleep ended without input */
-	bool waited;	  /* cairn_wait has just read the socket */
+	uint64_t now_ns;    /* last clock reading */
+	uint64_t tick_ns;   /* coarse clock when an operation last read the time */
+	uint64_t upkeep_ns; /* when timers, discovery and services last ran */
+	bool was_empty;	    /* the last read of the socket returned nothing */
+	uint64_t nap_ns;    /* use a blocking receive only if more time than this remains */
+	bool quiet;	    /* the last sleep ended without input */
+	bool waited;	    /* cairn_wait has just read the socket */
 	uint32_t open;
-	bool unsent; /* operations were submitted since the last send */
+	bool unsent; /* operations or upkeep are waiting for the next call */
 	uint32_t slot_count;
 	uint32_t slot_free;
 	struct slot *slots;
@@ -155,7 +157,7 @@ void server_list_join(struct cairn *c, uint64_t cluster);
 void credential_file_poll(struct cairn *c);
 void credential_file_close(struct cairn *c);
 
-/* Switches an unused handle to the fastest cipher implementation, if memory allows. */
+/* Switches the handle to the fastest cipher implementation, if memory allows. */
 void credential_file_accelerate(struct cairn *c);
 
 /* Opens c->fd. Returns 0 or a negative errno, in which case c->fd may still need closing. */
@@ -194,6 +196,12 @@ int datagrams_wait(struct cairn *c, uint64_t timeout_ns);
 static inline bool client_has_transport(const struct cairn *c)
 {
 	return c->transport.send != NULL;
+}
+
+/* Returns whether the application has chosen low latency over CPU time. */
+static inline bool client_polls(const struct cairn *c)
+{
+	return client_has_transport(c) || c->poll_ns != 0;
 }
 
 /* The parts of datagrams_send and datagrams_receive for a handle with a transport. */

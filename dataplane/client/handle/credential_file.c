@@ -13,7 +13,7 @@
 
 #define CHECK_NS 100000000u
 
-/* Applications that use sockets gain too little to load the larger library. */
+/* Applications that sleep on a socket gain too little to load the larger library. */
 static const struct cipher *cipher_of(const struct cairn *c)
 {
 	return c->credential.local || c->credential.fast ? crypto_fastest() : crypto_portable();
@@ -110,7 +110,10 @@ int credential_file_use(struct cairn *c, const char *path, bool local, char *err
 void credential_file_accelerate(struct cairn *c)
 {
 	void *old = c->credential.memory;
-	void *memory = old ? malloc(client_secure_size(c->core, crypto_fastest())) : NULL;
+
+	if (!old || c->credential.fast)
+		return;
+	void *memory = malloc(client_secure_size(c->core, crypto_fastest()));
 
 	if (!memory)
 		return;

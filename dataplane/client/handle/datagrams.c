@@ -285,12 +285,13 @@ void datagrams_input_packet(struct cairn *c, const struct cairn_packet *packet)
 		packet_input(c, (uint8_t)server, packet);
 }
 
-/* Receives one batch with these recvmmsg flags. Returns the number of messages or -EINTR. */
-static int receive(struct cairn *c, int flags)
+/* Receives up to `max` messages with these recvmmsg flags. Returns their number or -EINTR. */
+static int receive(struct cairn *c, uint32_t max, int flags)
 {
-	int count = gso_read(&c->in, c->fd, GSO_READS, flags, 0);
+	int count = gso_read(&c->in, c->fd, max, flags, 0);
 	struct gso_packet packet;
 
+	c->was_empty = count <= 0;
 	c->now_ns = client_clock_ns();
 	while (gso_next(&c->in, &packet)) {
 		struct cairn_packet p = { packet.payload, packet.bytes,
@@ -307,7 +308,7 @@ static int receive(struct cairn *c, int flags)
 static void receive_rest(struct cairn *c, int count, uint32_t rounds)
 {
 	while (--rounds > 0 && count == (int)GSO_READS)
-		count = receive(c, MSG_DONTWAIT);
+		count = receive(c, GSO_READS, MSG_DONTWAIT);
 }
 
 /* A datagram that arrives unexpectedly is read at the next sleep or before the next timer fires. */
@@ -325,7 +326,9 @@ bool datagrams_receive(struct cairn *c, bool all)
 	if (client_has_transport(c))
 		return transport_receive(c, rounds);
 	if (all || expects_udp(c)) {
-		int count = receive(c, MSG_DONTWAIT);
+		/* The kernel would search for a second message, which is unlikely so soon. */
+		bool expects_one = !all && c->poll_ns != 0 && c->was_empty && c->open == 1;
+		int count = receive(c, expects_one ? 1 : GSO_READS, MSG_DONTWAIT);
 
 		receive_rest(c, count, rounds);
 		return rings_receive(c) != 0 || count > 0;
@@ -358,13 +361,13 @@ static int sleep_on_socket(struct cairn *c, uint64_t sleep_ns)
 
 	/* After a blocking receive has timed out, use ppoll, whose timeout is precise. */
 	if (!c->quiet && sleep_ns > c->nap_ns && c->out.count == 0) {
-		count = receive(c, MSG_WAITFORONE);
+		count = receive(c, GSO_READS, MSG_WAITFORONE);
 	} else {
 		if (c->out.count)
 			p.events |= POLLOUT;
 		if (sleep_ns > 0 && ppoll(&p, 1, &t, NULL) < 0 && errno == EINTR)
 			return -EINTR;
-		count = receive(c, MSG_DONTWAIT);
+		count = receive(c, GSO_READS, MSG_DONTWAIT);
 	}
 	c->quiet = count <= 0;
 	receive_rest(c, count, RECEIVE_ROUNDS_MAX);

@@ -13,6 +13,8 @@ _Static_assert(CAIRN_TRANSPORT_MTU_MAX == BUNDLE_BYTES_MAX + HEADERS_BYTES, "sam
 void cairn_set_polling(struct cairn *c, uint64_t poll_ns)
 {
 	c->poll_ns = poll_ns;
+	if (poll_ns != 0)
+		credential_file_accelerate(c);
 }
 
 int cairn_set_transport(struct cairn *c, const struct cairn_transport *transport)

@@ -20,7 +20,8 @@ extern "C" {
 /*
  * Makes cairn_wait and the blocking calls poll for up to poll_ns before each sleep, which trades
  * CPU time for latency. The default is 0, and CAIRN_NEVER never sleeps. A signal does not interrupt
- * a call while it polls.
+ * a call while it polls. A value above 0 also selects the fastest cipher library, which needs more
+ * memory, and makes cairn_poll favour latency. Set it if you call cairn_poll in a loop.
  */
 void cairn_set_polling(struct cairn *c, uint64_t poll_ns);
 

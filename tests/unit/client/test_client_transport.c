@@ -243,6 +243,55 @@ static void test_polling_precedes_waiting(void **state)
 	assert_int_equal(rig.waits, 0);
 }
 
+static void poll_for_result(void)
+{
+	while (cairn_poll(rig.c, &result, 1) == 0)
+		continue;
+}
+
+/* cairn_poll skips its upkeep while nothing arrives, but must still notice a timer. */
+static void test_polling_alone_retransmits(void **state)
+{
+	(void)state;
+	attach_and_write();
+	rig.refusals = 1;
+	assert_int_equal(cairn_submit(rig.c, &get), CAIRN_OK);
+	poll_for_result();
+	assert_int_equal(result.status, CAIRN_OK);
+	assert_memory_equal(result.value, "v", 1);
+	assert_true(counter("retransmits") > 0);
+}
+
+static void test_poll_sends_a_new_request(void **state)
+{
+	(void)state;
+	attach_and_write();
+	for (uint32_t i = 0; i < 100; i++) {
+		uint64_t sent = counter("requests_sent");
+
+		rig.empty_polls = 10;
+		assert_int_equal(cairn_submit(rig.c, &get), CAIRN_OK);
+		assert_int_equal(cairn_poll(rig.c, &result, 1), 0);
+		assert_int_equal(counter("requests_sent"), sent + 1);
+		poll_for_result();
+		assert_int_equal(result.status, CAIRN_OK);
+	}
+}
+
+/* The last result is returned before the upkeep, so an event loop must call again at once. */
+static void test_postponed_upkeep_prevents_sleep(void **state)
+{
+	(void)state;
+	cairn_set_polling(rig.c, 1000);
+	assert_int_equal(cairn_submit(rig.c, &get), CAIRN_OK);
+	while (cairn_poll(rig.c, &result, 1) == 0)
+		server_step(rig.server, false);
+	assert_int_equal(result.status, CAIRN_NOT_FOUND);
+	assert_int_equal(cairn_sleep_ns(rig.c), 0);
+	while (cairn_sleep_ns(rig.c) == 0)
+		assert_int_equal(cairn_poll(rig.c, &result, 1), 0);
+}
+
 static void ignore_signal(int number)
 {
 	(void)number;
@@ -279,6 +328,9 @@ int main(void)
 		TEST(test_short_and_foreign_packets),
 		TEST(test_child_uses_a_socket),
 		TEST(test_polling_precedes_waiting),
+		TEST(test_polling_alone_retransmits),
+		TEST(test_poll_sends_a_new_request),
+		TEST(test_postponed_upkeep_prevents_sleep),
 		TEST(test_polling_a_socket),
 	};
 
