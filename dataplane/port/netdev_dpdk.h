@@ -157,6 +157,9 @@ void netdev_dpdk_disarm(struct netdev *dev);
 bool netdev_dpdk_settled(const struct netdev *dev);
 bool netdev_dpdk_wakes(const struct netdev *dev);
 
+/* Tells the queue that its thread never sleeps, so that frames cannot pile up between polls. */
+void netdev_dpdk_spin(struct netdev *dev);
+
 /* Call when the descriptor from netdev_dpdk_arm is readable, so that the next receive clears it. */
 void netdev_dpdk_signalled(struct netdev *dev);
 

@@ -261,7 +261,7 @@ static uint16_t receive_field(const struct memif_link *link, uint32_t at)
 
 bool netdev_memif_idle(struct memif_link *link, uint32_t line_bytes)
 {
-	if (!is_up(link) || (receive_field(link, FLAGS_AT) & MASKED))
+	if (!is_up(link))
 		return false;
 	if (link->signalled) {
 		link->signalled = false;

@@ -78,9 +78,9 @@ int netdev_memif_arm(struct memif_link *link);
 void netdev_memif_disarm(struct memif_link *link);
 
 /*
- * Returns whether a receive burst can be skipped. While a link is armed, the driver reads its
- * eventfd in every burst, even if the ring is empty. `line_bytes` is DPDK's cache line size, on
- * which the ring's layout depends.
+ * Returns whether a receive burst can be skipped. Even if the ring is empty, the driver reads the
+ * eventfd of an armed link, and a client writes a cache line that the sender needs. `line_bytes` is
+ * DPDK's cache line size, on which the ring's layout depends.
  */
 bool netdev_memif_idle(struct memif_link *link, uint32_t line_bytes);
 

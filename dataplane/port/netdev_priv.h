@@ -63,6 +63,8 @@ struct netdev {
 	/* The owner's alone, and written with each burst. */
 	_Alignas(THREAD_LINE_BYTES) _Atomic uint64_t section; /* odd: inside a driver's burst */
 	bool busy;	       /* its queue pairs had frames when they were looked at last */
+	bool spins;	       /* see netdev_dpdk_spin */
+	bool was_empty;	       /* udp: the last read of its sockets returned nothing */
 	uint16_t turn;	       /* the queue pair to look at first */
 	uint16_t mesh_turn;    /* the port to poll first: 0, or a cable's index plus 1 */
 	struct shm_queue *shm; /* shared-memory clients, or NULL */

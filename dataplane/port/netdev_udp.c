@@ -160,6 +160,11 @@ static struct rte_mbuf *frame_make(struct netdev *dev, const struct gso_packet *
 static bool read_sockets(struct netdev *dev, struct gso_reader *reader)
 {
 	struct epoll_event ready[GSO_READS];
+	/*
+	 * If the sockets were empty a moment ago, a second message is unlikely. The kernel's search
+	 * for it would only delay the first.
+	 */
+	bool expects_one = dev->spins && dev->was_empty;
 	uint32_t space = GSO_READS;
 	bool more = false;
 	int n = 1;
@@ -170,14 +175,15 @@ static bool read_sockets(struct netdev *dev, struct gso_reader *reader)
 	/* Every ready socket gets a share of the reader, so a busy one cannot delay heartbeats. */
 	for (int i = 0; i < n; i++) {
 		uint16_t shard = (uint16_t)ready[i].data.u32;
-		uint32_t share = space / (uint32_t)(n - i);
+		uint32_t share = expects_one ? 1 : space / (uint32_t)(n - i);
 		int count = gso_read(reader, dev->port->udp.socket[shard].fd[0], share,
 				     MSG_DONTWAIT, shard);
 
 		space -= count > 0 ? (uint32_t)count : 0;
 		more |= count == (int)share;
 	}
-	return more;
+	dev->was_empty = space == GSO_READS;
+	return more && !expects_one;
 }
 
 uint16_t netdev_udp_receive(struct netdev *dev, struct rte_mbuf **frames, uint16_t max)

@@ -111,6 +111,11 @@ void netdev_dpdk_bell(struct netdev *dev, struct sleeper *sleeper)
 	atomic_store_explicit(&dev->sleeper, sleeper, memory_order_release);
 }
 
+void netdev_dpdk_spin(struct netdev *dev)
+{
+	dev->spins = true;
+}
+
 /* A link whose handshake was not observed cannot wake the thread. */
 static int memif_arm(struct netdev *dev)
 {

@@ -36,6 +36,8 @@ void sleeper_add_port(struct sleeper *s, struct netdev *port)
 	for (struct netdev *dev = port; dev; dev = netdev_dpdk_cable(port, cables++)) {
 		if (s->idle.policy == IDLE_WAIT)
 			netdev_dpdk_bell(dev, s);
+		if (s->idle.policy == IDLE_SPIN)
+			netdev_dpdk_spin(dev);
 		add(s, SLEEPER_PORT, dev, -1);
 	}
 }

@@ -18,6 +18,7 @@
 
 #define KEYS	    30000u
 #define ROUNDS	    1500u
+#define LONE_ROUNDS 20000u
 #define IN_FLIGHT   200u
 #define CLIENT_PORT 9000u
 #define SECOND	    1000000000ull
@@ -112,6 +113,22 @@ static void exchange(struct client_core *c, struct netdev *port, struct core_nod
 					  info.payload, info.payload_bytes, now_ns);
 }
 
+static void run_round(struct client_core *c, struct netdev *port, struct core_nodes *nodes,
+		      uint32_t operations)
+{
+	uint8_t server = draw(4) == 0 ? (uint8_t)draw(CORE_NODES) : core_nodes_reader(nodes);
+	uint64_t now_ns = idle_clock_ns();
+	struct client_completion done;
+
+	for (; operations != 0; operations--)
+		submit(c, server, now_ns);
+	while (client_core_open(c) != 0) {
+		exchange(c, port, nodes);
+		while (client_core_complete(c, &done))
+			must(done.status == STATUS_OK || done.status == STATUS_NOT_FOUND);
+	}
+}
+
 static void run_client(struct core_nodes *nodes, const struct credential *credential)
 {
 	static const uint8_t seed[CRYPTO_SECRET_BYTES];
@@ -123,7 +140,6 @@ static void run_client(struct core_nodes *nodes, const struct credential *creden
 						   .shard_count = 1 };
 	struct netdev *port = memory_port_open(0, target_client_addr(0, CLIENT_PORT).mac);
 	void *memory = aligned_alloc(64, round_up(client_core_size(&config), 64)), *secure;
-	struct client_completion done;
 	struct client_core *c;
 
 	must(port && memory);
@@ -131,19 +147,14 @@ static void run_client(struct core_nodes *nodes, const struct credential *creden
 	secure = malloc(client_secure_size(c, crypto_portable()));
 	must(secure);
 	client_secure_init(c, secure, crypto_portable(), credential, seed);
-	for (uint32_t round = 0; round < ROUNDS; round++) {
-		uint8_t server =
-			draw(4) == 0 ? (uint8_t)draw(CORE_NODES) : core_nodes_reader(nodes);
-		uint64_t now_ns = idle_clock_ns();
-
-		for (uint32_t n = draw(3) == 0 ? 1 : draw(IN_FLIGHT); n != 0; n--)
-			submit(c, server, now_ns);
-		while (client_core_open(c) != 0) {
-			exchange(c, port, nodes);
-			while (client_core_complete(c, &done))
-				must(done.status == STATUS_OK || done.status == STATUS_NOT_FOUND);
-		}
-	}
+	for (uint32_t round = 0; round < ROUNDS; round++)
+		run_round(c, port, nodes, draw(3) == 0 ? 1 : draw(IN_FLIGHT));
+	/*
+	 * The compiler optimises for size whatever is rare in the profile. Without lone requests,
+	 * that would include the code that runs once in each iteration of the loop.
+	 */
+	for (uint32_t round = 0; round < LONE_ROUNDS; round++)
+		run_round(c, port, nodes, 1);
 	free(secure);
 	free(memory);
 }

@@ -243,7 +243,7 @@ static void handshakes_that_are_none(void **state)
 	part();
 }
 
-static void only_an_empty_armed_ring_skips_the_driver(void **state)
+static void only_an_empty_ring_skips_the_driver(void **state)
 {
 	(void)state;
 	shake_hands(ID, TO_CLIENT_AT);
@@ -253,7 +253,7 @@ static void only_an_empty_armed_ring_skips_the_driver(void **state)
 
 		store_u16(tail, UINT16_MAX);
 		store_u16(head, end == SERVER ? UINT16_MAX : 1023);
-		assert_false(netdev_memif_idle(&links[end], 128));
+		assert_true(netdev_memif_idle(&links[end], 128));
 		netdev_memif_arm(&links[end]);
 		assert_true(netdev_memif_idle(&links[end], 128));
 		links[end].signalled = true;
@@ -268,7 +268,7 @@ static void only_an_empty_armed_ring_skips_the_driver(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(only_an_empty_armed_ring_skips_the_driver),
+		cmocka_unit_test(only_an_empty_ring_skips_the_driver),
 		cmocka_unit_test(no_wake_up_is_lost),
 		cmocka_unit_test(nobody_is_woken_twice),
 		cmocka_unit_test(who_polls_is_left_alone),

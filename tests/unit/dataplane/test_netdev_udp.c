@@ -235,6 +235,29 @@ static void no_other_socket_can_bind_the_ports(void **state)
 	close(fd);
 }
 
+static void a_spinning_worker_does_not_wait_for_a_second_message(void **state)
+{
+	struct netdev_buf bufs[NETDEV_BURST];
+	uint32_t count;
+
+	(void)state;
+	netdev_dpdk_spin(worker[1]);
+	assert_int_equal(netdev_receive(worker[1], bufs, NETDEV_BURST), 0);
+	for (uint8_t i = 0; i < 3; i++)
+		send_from(peer_fd, 1, i, 10);
+	await_readable(netdev_dpdk_arm(worker[1]));
+	receive_calls = 0;
+	assert_int_equal(netdev_receive(worker[1], bufs, NETDEV_BURST), 1);
+	assert_int_equal(receive_calls, 1);
+	for (count = 1; count < 3;) {
+		await_readable(netdev_dpdk_arm(worker[1]));
+		count += netdev_receive(worker[1], bufs + count, NETDEV_BURST - count);
+	}
+	for (uint8_t i = 0; i < count; i++)
+		assert_int_equal(bufs[i].data[FRAME_HEADERS_BYTES], i);
+	netdev_free(worker[1], bufs, count);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -244,6 +267,7 @@ int main(void)
 		cmocka_unit_test(oversized_and_impersonating_datagrams_are_dropped),
 		cmocka_unit_test(arp_requests_are_answered_but_announcements_are_not),
 		cmocka_unit_test(no_other_socket_can_bind_the_ports),
+		cmocka_unit_test(a_spinning_worker_does_not_wait_for_a_second_message),
 	};
 
 	return cmocka_run_group_tests(tests, start, NULL);
