@@ -58,11 +58,24 @@ outcome_dep = declare_dependency(include_directories: root, dependencies: cc.fin
   link_with: static_library('outcome', 'compare/outcome.c', 'load/histogram.c', 'load/zipf.c',
     include_directories: root))
 paced_load = executable('paced_load',
-  ['paced/drive_cairn.c', 'paced/drive_echo.c', 'paced/drive_floor.c', 'paced/drive_ranges.c',
-   'paced/drive_redis.c', 'paced/drive_service.c', 'paced/paced_load.c', 'paced/schedule.c',
-   'paced/service_flood.c', 'paced/service_lease.c', 'paced/service_txn.c', 'paced/stream.c'],
+  'paced/drive_cairn.c',
+  'paced/drive_control.c',
+  'paced/drive_echo.c',
+  'paced/drive_floor.c',
+  'paced/drive_ranges.c',
+  'paced/drive_redis.c',
+  'paced/drive_service.c',
+  'paced/paced_load.c',
+  'paced/schedule.c',
+  'paced/service_flood.c',
+  'paced/service_lease.c',
+  'paced/service_txn.c',
+  'paced/stream.c',
   dependencies: [outcome_dep, cairn_dpdk_dep, dependency('threads')])
-load_generators = [paced_load, executable('packet_load',
+# Redis loads this library, and has no sanitizer's runtime.
+polling_epoll = shared_module('polling_epoll', 'paced/polling_epoll.c', name_prefix: '',
+  include_directories: root, override_options: ['b_sanitize=none', 'b_coverage=false'])
+load_generators = [paced_load, polling_epoll, executable('packet_load',
   ['packets/link.c', 'packets/packet_load.c', 'packets/sessions.c'],
   dependencies: [outcome_dep, dataplane_links_dep])]
 if not meson.is_cross_build() and get_option('b_sanitize') == 'none'

@@ -42,4 +42,7 @@ _Noreturn void drive_neighbour(const struct drive *d, struct schedule *s);
 void drive_echo(const struct drive *d, struct schedule *s);
 _Noreturn void drive_reflect(const struct drive *d, struct schedule *s);
 
+/* Times an empty step for each read. `address` names the clock: "cpu" or "wall". */
+void drive_control(const struct drive *d, struct schedule *s);
+
 #endif

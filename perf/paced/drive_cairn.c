@@ -2,6 +2,7 @@
 #include <time.h>
 
 #include "dataplane/client/include/cairn_dpdk.h"
+#include "dataplane/client/include/cairn_transport.h"
 #include "perf/paced/drive.h"
 
 #define BATCH	     64u
@@ -110,6 +111,8 @@ static struct cairn *open_handle(const struct drive *d, struct cairn_dpdk *port)
 		outcome_fail("%s", error);
 	if (port)
 		must(cairn_dpdk_attach(port, c) == 0);
+	else if (d->polls)
+		cairn_set_polling(c, CAIRN_NEVER);
 	/* Open a session with every shard before the clock starts. */
 	for (uint32_t i = 0; i < WARMUP_READS; i++)
 		if (cairn_get(c, (struct cairn_bytes) { &i, sizeof(i) }, &result) !=

@@ -7,7 +7,7 @@
 static const char usage[] =
 	"usage: paced_load DRIVER ADDRESS [NAME=VALUE...]\n"
 	"Drivers: cairn, redis, memcached, ranges, service, flood, neighbour, echo, reflect, "
-	"floor\n"
+	"floor, control\n"
 	"  load=NAME      Redis: multi (MULTI and EXEC), merged (MGET or MSET), queue (LPUSH and\n"
 	"                 RPOP) or absent. The drivers ranges, service and flood have their own.\n"
 	"  rate=R         Poisson arrivals per second (default: a closed loop)\n"
@@ -99,7 +99,8 @@ int main(int argc, char **argv)
 			{ "memcached", drive_memcached }, { "ranges", drive_ranges },
 			{ "service", drive_service },	  { "flood", drive_flood },
 			{ "neighbour", drive_neighbour }, { "floor", drive_floor },
-			{ "echo", drive_echo },		  { "reflect", drive_reflect } };
+			{ "echo", drive_echo },		  { "reflect", drive_reflect },
+			{ "control", drive_control } };
 	static struct schedule schedule;
 
 	for (size_t i = 0; argc >= 3 && i < ARRAY_LEN(drivers); i++) {

@@ -10,13 +10,14 @@ draws a chart. The default is 5 rounds of 2 s.
 
 An option of either group below selects only that part. Otherwise, both parts run."""
 import argparse
+import dataclasses
 import os
 import shutil
 from collections.abc import Callable
 from typing import Any
 
 from benchlib import command, network, paired, survey
-from benchlib.paired import Row, Side
+from benchlib.paired import EARLIER, Row, Side
 from benchlib.servers import ALL, DISKS, MAJORITY, Cluster, Etcd, Redis, Server
 from benchlib.workspace import Sample, Workspace
 
@@ -90,6 +91,7 @@ class Plan:
             self.gateway("gateway-pipelines", "Gateway: SET, 16 pipelines of 16", "put", 16, 16),
             self.gateway("gateway-pipeline", "Gateway: SET, one pipeline of 64", "put", 1, 64),
             self.gateway("gateway-get", "Gateway: GET, 16 pipelines of 16", "get", 16, 16),
+            self.gateway("gateway-get-128", "Gateway: GET, 16 pipelines of 128", "get", 16, 128),
             Row("gateway-ttl", "Gateway: CPU time per GET, with a TTL / without", "",
                 [self.pipelines("with a TTL", "hermes", "get", 16, 16, ttl=3600),
                  self.pipelines("without", "hermes", "get", 16, 16, True)], "server_us"),
@@ -100,19 +102,31 @@ class Plan:
                  self.closed_loop("etcd", "etcd", "put", 64, True)]),
             Row("raft-get-64", "Raft: GET, 64 in flight, against an earlier build", "",
                 [self.closed_loop("Cairn", "raft", "get", 64),
-                 self.closed_loop("earlier build", "baseline", "get", 64, True)]),
+                 self.closed_loop(EARLIER, "earlier raft", "get", 64, True)]),
         ]
+
+
+def with_earlier_build(row: Row) -> Row:
+    """Repeat Cairn's side on the build in --baseline, unless the row already has it."""
+    ours = row.sides[0]
+    if any(side.name == EARLIER for side in row.sides):
+        return row
+    earlier = dataclasses.replace(ours, name=EARLIER, server=f"earlier {ours.server}")
+    return dataclasses.replace(row, sides=[*row.sides, earlier])
 
 
 def measure_rows(args: argparse.Namespace, net: network.Network) -> int:
     peers = args.peers or [peer for peer in PEERS if peer == "Redis" or shutil.which(PEERS[peer])]
     table = paired.Table(args.rounds or 7, args.secs or 0.4, net.describe())
     rows = [row for row in Plan(table.secs, peers).rows() if row.name in args.rows]
+    if args.baseline:
+        rows = [with_earlier_build(row) for row in rows]
     with Workspace(args.build, args.dir) as work:
         servers: dict[str, Callable[[], Server]] = {
             "hermes": lambda: Cluster(work, net, "hermes"),
             "raft": lambda: Cluster(work, net, "raft", shards=1),
-            "baseline": lambda: Cluster(work, net, "raft", shards=1, build=args.baseline),
+            "earlier hermes": lambda: Cluster(work, net, "hermes", build=args.baseline),
+            "earlier raft": lambda: Cluster(work, net, "raft", shards=1, build=args.baseline),
             "Redis": lambda: Redis(work, net, True, PEERS["Redis"]),
             "Valkey": lambda: Redis(work, net, True, PEERS["Valkey"]),
             "etcd": lambda: Etcd(work, net)}
@@ -130,7 +144,7 @@ def options() -> argparse.Namespace:
            group.add_argument("--peers", type=command.names("peer", list(PEERS)), metavar="NAMES",
                               help="default: Redis, and Valkey if it is installed"),
            group.add_argument("--baseline", type=command.real_path, metavar="BUILD_DIR",
-                              help="an earlier build, without which raft-get-64 is omitted"),
+                              help="an earlier build to run in every row; raft-get-64 needs it"),
            group.add_argument("--save", metavar="FILE", help="default: .build/comparison.json")]
     others = survey.add_options(parser.add_argument_group("survey"))
     args = parser.parse_args()

@@ -13,7 +13,7 @@ from pathlib import Path
 import latency
 from benchlib import charts, command, paired
 from benchlib.paired import Measured, Series, Table, number
-from benchlib.rounds import spread
+from benchlib.rounds import ratios, spread
 from benchlib.servers import ROOT
 from benchlib.workspace import Failed
 
@@ -25,19 +25,23 @@ COMMANDS = {"comparison": "compare --rows all", "per-core": "bench per-core",
 BLOCK = re.compile(r"(<!-- generated: ([\w-]+) -->\n).*?(<!-- end -->)", re.S)
 UNITS = {"rate": "per second", "p50_us": "p50 in µs", "server_us": "CPU µs per request"}
 FIGURES = {"rate": "Requests per second", "resident_per_key": "Resident bytes per key and node",
-           "server_us": "Server CPU per request (µs)", "rewrites": "AOF rewrites per sample"}
+           "server_us": "Server CPU per request (µs)", "rewrites": "AOF rewrites per sample",
+           "time_us": "CPU time (µs)", "stolen_ms": "Host stalls (ms per second)"}
 BARS = {"bare memif": ("Bare echo over memif (the floor)", charts.PALE),
         "memif": ("Cairn, DPDK over memif", charts.OWN),
-        "UDP": ("Cairn, kernel UDP", charts.OWN_KERNEL),
+        "UDP, polling": ("Cairn, kernel UDP, polling", charts.OWN_KERNEL),
+        "Redis, UNIX, polling": ("Redis, UNIX socket, polling", charts.PEER),
+        "Redis, TCP, polling": ("Redis, kernel TCP, polling", charts.PEER),
+        "UDP": ("Cairn, kernel UDP, sleeping", charts.OWN_KERNEL),
         "udp": ("Cairn, kernel UDP", charts.OWN_KERNEL),
-        "Redis, UNIX, awake": ("Redis, UNIX socket, cores awake", charts.PEER),
-        "Redis, UNIX": ("Redis, UNIX socket", charts.PEER),
-        "Redis, polling": ("Redis, kernel TCP, polling client", charts.PEER),
-        "Redis": ("Redis, kernel TCP", charts.PEER)}
-REDIS_PATHS = {"Redis, UNIX, awake": "a UNIX socket, both cores awake",
-               "Redis, UNIX": "a UNIX socket, both ends sleeping",
-               "Redis, polling": "loopback TCP, only the client polling",
-               "Redis": "loopback TCP, both ends sleeping"}
+        "Redis": ("Stock Redis, kernel TCP", charts.PEER)}
+# How both ends wait, the side that is the baseline, and the sides that wait in this way.
+LONE_PATHS = (("Poll", "Redis, TCP, polling",
+               {"bare memif": "Bare echo, memif", "memif": "Cairn, memif",
+                "UDP, polling": "Cairn, UDP", "Redis, UNIX, polling": "Redis, UNIX socket",
+                "Redis, TCP, polling": "Redis, TCP"}),
+              ("Sleep", "Redis",
+               {"UDP": "Cairn, UDP", "Redis, UNIX": "Redis, UNIX socket", "Redis": "Redis, TCP"}))
 NO_NIC = "memif is shared memory, not a physical NIC."
 
 
@@ -62,15 +66,13 @@ def figure(row: Measured, series: Series) -> str:
 
 
 def comparison(rows: list[Measured]) -> str:
+    """The sides of a closed loop run at different rates, so their latencies are not compared."""
     def cells(row: Measured) -> list[str]:
         ours, peer = row.subjects()[0], row.best_peer()
         return [row.title, row.disks.removesuffix(" disks"), figure(row, ours), figure(row, peer),
-                peer.name.replace(" x ", " × "), spread(row.ratios(ours)),
-                *(f"{ours.median(p):,.0f} / {peer.median(p):,.0f}" for p in ("p50_us", "p99_us")),
-                f"{statistics.median(row.ratios(ours, 'p99_us')):.2f}"]
+                peer.name.replace(" x ", " × "), spread(row.ratios(ours))]
 
-    return markdown(("Load", "Disks", "Cairn", "Peer", "Best peer", "Ratio (range)",
-                     "p50 (µs), Cairn / peer", "p99 (µs), Cairn / peer", "p99 ratio"), rows, cells)
+    return markdown(("Load", "Disks", "Cairn", "Peer", "Best peer", "Ratio (range)"), rows, cells)
 
 
 def side_by_side(rows: list[Measured], peer: str, with_units: bool = False) -> str:
@@ -100,20 +102,26 @@ def figure_title(name: str) -> str:
 def pairs(table: Table, figures: Sequence[str]) -> str:
     """Give each figure a cell with the first side, the best peer and their ratio."""
     def cells(row: Measured) -> list[str]:
-        ours = row.series[0]
-        return [row.title, *(f"{number(ours.median(f))} / {number(row.best_peer(f).median(f))} "
-                             f"({statistics.median(row.ratios(ours, f)):.2f})"
-                             if ours.has(f) else "" for f in figures)]
+        return [row.title, *(cell(row, row.series[0], f) for f in figures)]
+
+    def cell(row: Measured, ours: Series, name: str) -> str:
+        if not ours.has(name):
+            return ""
+        peer = row.best_peer(name)
+        both = f"{number(ours.median(name))} / {number(peer.median(name))}"
+        if name == "stolen_ms":  # a control, which is often zero
+            return both
+        return f"{both} ({statistics.median(row.ratios(ours, name)):.2f})"
 
     return f"{markdown(['Load', *map(figure_title, figures)], table.rows, cells)}\n" \
            f"{caption(table)}\n"
 
 
-def columns(table: Table) -> str:
+def columns(table: Table, figures: Sequence[str]) -> str:
     """Show a table's only row, with a column for each side."""
     row = table.rows[0]
     lines = [[figure_title(f), *(number(s.median(f)) if s.has(f) else "" for s in row.series)]
-             for f in row.details]
+             for f in figures]
     return f"{grid([row.fault, *(s.name for s in row.series)], lines)}\n{caption(table)}\n"
 
 
@@ -122,12 +130,31 @@ def bars(row: Measured) -> list[charts.Bar]:
             for name, (label, fill) in BARS.items() for series in row.series if series.name == name]
 
 
+def median_latencies(row: Measured) -> dict[str, list[float]]:
+    return {series.name: series.values("p50_us") for series in row.series}
+
+
 def read_headline(row: Measured, ours: Series) -> str:
-    """Compare with the fastest way to reach Redis that the results contain."""
-    best = min((s for s in row.series if s.name in REDIS_PATHS), key=lambda s: s.median("p50_us"))
-    return (f"- **A kernel-bypass read takes {number(ours.median('p50_us'))} µs** (shared memory, "
-            f"both ends polling), against {number(best.median('p50_us'))} µs with Redis "
-            f"({REDIS_PATHS[best.name]}).")
+    times = median_latencies(row)
+    unix, tcp, stock = (statistics.median(ratios(times[name], times[ours.name]))
+                        for name in ("Redis, UNIX, polling", "Redis, TCP, polling", "Redis"))
+    return (f"- **A kernel-bypass read takes {number(ours.median('p50_us'))} µs** over shared "
+            f"memory, with both ends polling. A Redis that also polls takes {unix:.1f} times as "
+            f"long\n  over a UNIX socket, and {tcp:.1f} times over TCP. Stock Redis sleeps "
+            f"between requests, and takes {stock:.1f} times as long over TCP.")
+
+
+def lone_table(table: Table) -> str:
+    """Show each path, and its ratio to Redis over TCP when that waits in the same way."""
+    row = table.rows[0]
+    if row.fault:
+        return f"Not measured: {row.fault}\n"
+    times, sides = median_latencies(row), {series.name: series for series in row.series}
+    lines = [[path, waiting, *(number(sides[name].median(f)) for f in row.details),
+              "" if name == peer else spread(ratios(times[name], times[peer]))]
+             for waiting, peer, paths in LONE_PATHS for name, path in paths.items()]
+    heading = ("Path", "Both ends", "p50 (µs)", "p99 (µs)", "p50 / Redis over TCP (range)")
+    return f"{grid(heading, lines)}\n{caption(table)}\n"
 
 
 def write_headline(row: Measured, ours: Series) -> str:
@@ -168,11 +195,13 @@ def render(tables: dict[str, Table]) -> tuple[dict[str, str], dict[str, str]]:
         "transactions": f"{side_by_side(etcd.rows, 'etcd', True)}\n{caption(etcd)}\n",
         "headlines": sentence(parts["lone"], "lone", read_headline)
         + sentence(parts["sustained"], "sustained", write_headline) + gateway_headline(gateway),
-        "lone": columns(parts["lone"]),
-        "sustained": columns(parts["sustained"]),
+        "lone": lone_table(parts["lone"]),
+        "background": columns(parts["background"], ("time_us",)),
+        "sustained": columns(parts["sustained"], ("rate", "resident_per_key", "rewrites")),
         "compaction": pairs(parts["compaction"], latency.percentiles("read", "p50", "p90", "p99")),
         "curve": pairs(parts["curve"], (*latency.percentiles("write", "p50", "p99"),
-                                        *latency.percentiles("read", "p50", "p99"), "server_us")),
+                                        *latency.percentiles("read", "p50", "p99"), "server_us",
+                                        "stolen_ms")),
         "targets": grid(("Measurement", "Ratio (range)", "Target", "Result"),
                         latency.targets(list(parts.values())))}
     pictures = {

@@ -154,12 +154,14 @@ def memory(work: Workspace, args: argparse.Namespace) -> None:
         report_memory(database, keys)
 
 
-def longest_gap(database: Database, fault: Callable[[int], object]) -> float:
-    """Returns the longest pause between writes, from before the fault to 1 s after the takeover."""
+def longest_gap(database: Database, fault: Callable[[int], object]) -> tuple[float, float]:
+    """Return the longest pause between writes until 1 s after the takeover. As a control, also
+    return the longest pause in the second before the fault."""
     owner, is_writing = database.settle(), threading.Event()
 
+    times: list[float] = []
+
     def write() -> float:
-        times: list[float] = []
         count, end = 0, time.monotonic() + 120
         for node in itertools.cycle(range(3)):
             with contextlib.suppress(OSError), \
@@ -186,9 +188,12 @@ def longest_gap(database: Database, fault: Callable[[int], object]) -> float:
 
     with ThreadPoolExecutor(1) as pool:
         gap = pool.submit(write)
+        control = 0.0
         if is_writing.wait(60):
+            time.sleep(1)
+            control = max(b - a for a, b in itertools.pairwise([*times, time.monotonic()]))
             fault(owner)
-        return gap.result()
+        return gap.result(), control
 
 
 def takeover(work: Workspace, args: argparse.Namespace) -> None:
@@ -201,15 +206,18 @@ def takeover(work: Workspace, args: argparse.Namespace) -> None:
         }
         keys = fill(database, args.mib)
         for name, fault in faults.items():
-            gaps, recoveries = [], []
+            gaps, controls, recoveries = [], [], []
             for _ in range(args.rounds):
-                gaps.append(longest_gap(database, fault))
+                gap, control = longest_gap(database, fault)
+                gaps.append(gap)
+                controls.append(control)
                 began = time.monotonic()
                 lab.start()
                 if (found := database.count_keys()) != keys + 1:
                     raise Failed(f"{name}: {found} keys instead of {keys + 1}")
                 recoveries.append(time.monotonic() - began)
-            print(f"{name}: writes paused for {spread(gaps, '.3f')} s, two standbys again after "
+            print(f"{name}: writes paused for {spread(gaps, '.3f')} s, against "
+                  f"{spread(controls, '.3f')} s without a fault; two standbys again after "
                   f"{statistics.median(recoveries):.0f} s", flush=True)
 
 

@@ -29,7 +29,8 @@ NODES = range(3)
 FAULT_SECONDS = 4
 WAITING_MS = 50  # a longer time without any write counts as waiting
 
-COMPARED = {"crash": "A process crashes", "machine": "A machine is lost",
+# The first is the control: its gaps come from the machine and the clients' period.
+COMPARED = {"none": "No fault", "crash": "A process crashes", "machine": "A machine is lost",
             "stall": "A disk stalls", "link": "A link is cut"}
 # These must exclude no node.
 HARMLESS = {"all-disks": "All disks stall for 1 s", "pause": "A machine pauses for 150 ms"}
@@ -201,7 +202,9 @@ class EtcdCluster(Etcd):
 
 def inject(cluster, fault, victim, bystander, args):
     """Returns when the fault has lasted its time."""
-    if fault == "crash":
+    if fault == "none":
+        time.sleep(FAULT_SECONDS)
+    elif fault == "crash":
         send([cluster.server_pid(victim)], signal.SIGKILL)
         time.sleep(FAULT_SECONDS)
     elif fault in ("machine", "pause"):

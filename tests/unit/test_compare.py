@@ -103,12 +103,12 @@ class Shown(unittest.TestCase):
         self.assertEqual(lines[1:10], [
             "put-1: put, 1 in flight, 64 bytes",
             "hermes, memif (3 of 3 disks) 2,000 500 1,000 80.00 60.00 baseline of p50_us",
-            "redis (3 of 3 disks) 1,500 250 500 90.00 50.00 0.50 (0.03 to 0.62) 0.50",
-            "floor, UDP (3 of 3 disks) 2,500 250 2,000 70.00 0.50 (0.03 to 0.62) 2.00",
+            "redis (3 of 3 disks) 1,500 250 500 90.00 50.00 0.50 (0.03 to 0.62)",
+            "floor, UDP (3 of 3 disks) 2,500 250 2,000 70.00 0.50 (0.03 to 0.62)",
             "put-1: etcd", "not measured: etcd has no leader: a < b & c",
             "put-64: put, 64 in flight, 64 bytes",
             "hermes, memif (3 of 3 disks) 40,000 900 5,000 30.00 20.00 baseline",
-            "redis (3 of 3 disks) 20,000 3,000 4,000 45.00 30.00 0.50 (0.50 to 0.50) 0.80"])
+            "redis (3 of 3 disks) 20,000 3,000 4,000 45.00 30.00 0.50 (0.50 to 0.50)"])
 
     def test_saturating_loads_are_compared_by_cpu_time(self):
         result = Result(1, 1, "")
@@ -253,7 +253,7 @@ class Paired(unittest.TestCase):
             found = result.rows[0]
             self.assertEqual(found.best_peer().name, "steady")
             self.assertEqual(found.ratios(found.series[0]), wanted)
-        self.assertRegex(paired.text(result), r"Cairn +4 .* 0.50 \(0.50 to 2.00\) +0.50\n")
+        self.assertRegex(paired.text(result), r"Cairn +4 .* 0.50 \(0.50 to 2.00\)\n")
 
     def test_a_target_takes_the_worst_row_and_the_best_peer_of_its_figure(self):
         details = ["write_p50_us", "write_p99_us"]
@@ -312,6 +312,16 @@ class Paired(unittest.TestCase):
             self.assertEqual(found.disks, "" if args[0] == "get" else MAJORITY if is_raft else ALL)
 
 
+def lone_table():
+    times = {"memif": 4, "UDP, polling": 12, "Redis, UNIX, polling": 8, "Redis, TCP, polling": 16,
+             "memif, baseline": 5, "bare memif": 2, "bare memif, baseline": 2.5, "UDP": 20,
+             "Redis, UNIX": 30, "Redis": 40}
+    series = [paired.Series(name, name == "Redis", [Sample(1, p50, 50, 1, 1, 0)])
+              for name, p50 in times.items()]
+    return paired.Table(1, 1, "", rows=[
+        paired.Measured("lone", "", "", "p50_us", series, details=["p50_us", "p99_us"])])
+
+
 class Publishing(unittest.TestCase):
     PAGE = "Kept.\n<!-- generated: {} -->\nStale.\n<!-- end -->\nKept too.\n"
 
@@ -327,8 +337,9 @@ class Publishing(unittest.TestCase):
         for name in publish.COMMANDS:
             (self.root / f"{name}.json").write_text(measured([paired.Row(row, row.title(), "", [
                 side("memif", rates), side("Redis", (1000, 1000, 1000), True)])
-                for row, rates in (("lone", (2000, 3000, 4000)), ("slow", (500, 500, 500)),
+                for row, rates in (("fast", (2000, 3000, 4000)), ("slow", (500, 500, 500)),
                                    ("broken", [Failed("a < b")]))]).dump())
+        (self.root / "latency/lone.json").write_text(lone_table().dump())
 
     def generate(self, source):
         with contextlib.redirect_stderr(io.StringIO()):
@@ -338,26 +349,30 @@ class Publishing(unittest.TestCase):
         files = self.generate(self.root)
         readme, benchmarks, targets = (files[self.root / page] for page in publish.PAGES)
         self.assertRegex(readme,
-                         r"(?s)^Kept.*-->\n\n- .*read takes 1.00 µs[^\n]*\n\n<!-- end -->\nKept")
-        self.assertIn("| at most 0.125 | missed |", targets)
-        self.assertIn("| Lone |  | 3,000 | 1,000 | Redis | 3.00 (2.00 to 4.00) |", benchmarks)
+                         r"(?s)^Kept.*-->\n\n- .*read takes 4.00 µs.*\n\n<!-- end -->\nKept")
+        self.assertIn("| at most 0.125 | met |", targets)
+        self.assertIn("| Fast |  | 3,000 | 1,000 | Redis | 3.00 (2.00 to 4.00) |", benchmarks)
         self.assertIn("| 0.50 (0.50 to 0.50) |", benchmarks)
         self.assertIn("| Broken | Not measured: a < b |", benchmarks)
 
-    def test_the_read_headline_names_the_fastest_redis(self):
-        for unix, wanted in (20, "20.0 µs with Redis (a UNIX"), (50, "40.0 µs with Redis (loop"):
-            row = paired.Measured("lone", "", "", "p50_us", [
-                paired.Series(name, name == "Redis", [Sample(1, p50, 1, 1, 1, 0)])
-                for name, p50 in (("memif", 5), ("UDP", 10), ("Redis, UNIX", unix), ("Redis", 40))])
-            self.assertIn(wanted, publish.read_headline(row, row.series[0]))
+    def test_a_read_is_compared_with_a_redis_that_waits_in_the_same_way(self):
+        table = lone_table()
+        row = table.rows[0]
+        self.assertRegex(publish.read_headline(row, row.series[0]),
+                         r"(?s)4.00 µs.* 2.0 times .*UNIX.* 4.0 times over TCP.* 10.0 times")
+        self.assertIn("| Cairn, UDP | Poll | 12.0 | 50.0 | 0.75 (", publish.lone_table(table))
+        self.assertIn("| Cairn, UDP | Sleep | 20.0 | 50.0 | 0.50 (", publish.lone_table(table))
+        self.assertEqual([(line[1][:4], line[3]) for line in latency.targets([table])],
+                         [("0.10", "met"), ("0.75", "met"), ("0.80", "missed")])
 
     def test_bars_are_proportional(self):
         files = self.generate(self.root)
-        for name, wanted in ("lone", [3, 1]), ("per-core", [3, 1]):
+        for name, wanted, label in (("lone", [1, 2, 6, 4, 8, 10, 20], "0.10×"),
+                                    ("per-core", [3, 1], "3.00×")):
             svg = ElementTree.fromstring(files[self.root / publish.RESULTS / f"{name}.svg"])
             bars = [float(r.get("width")) for r in svg.iter(SVG + "rect")][1:]
             self.assertEqual([round(width / min(bars), 1) for width in bars], wanted)
-            self.assertIn("3.00×", list(svg.itertext()))
+            self.assertIn(label, list(svg.itertext()))
             for t in svg.iter(SVG + "text"):
                 self.assertLess(float(t.get("x")), charts.WIDTH)
                 self.assertLess(float(t.get("y")), float(svg.get("height")))

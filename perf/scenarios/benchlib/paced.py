@@ -1,13 +1,16 @@
 # SPDX-License-Identifier: Apache-2.0
 """The servers of latency.py. Each holds its keys, and takes samples with perf/paced/paced_load."""
 import collections
+import contextlib
 import os
 import re
+import signal
+import time
 from pathlib import Path
 
 from benchlib.network import Network
 from benchlib.servers import DIRECT_ENDPOINT, Cluster, Lab, Redis, Server, await_reply
-from benchlib.workspace import Failed, Sample, Workspace, pin, run
+from benchlib.workspace import TICKS, Failed, Sample, Workspace, pin, run
 
 # Saturated cores must not cause an exclusion, after which a write would reach fewer disks.
 TIMERS = "lab,lease_us=1000000,detect_us=800000,election_us=600000,slow_factor=0"
@@ -20,6 +23,11 @@ LOG_WRITTEN = "cairn_disk_wal_write_bytes_total"
 
 def proc_number(pid: int, file: str, name: str) -> int:
     return int(re.findall(rf"^{name}:\s*(\d+)", Path(f"/proc/{pid}/{file}").read_text(), re.M)[0])
+
+
+def stolen_secs() -> float:
+    """Return how long the host has kept this machine's cores from running since boot."""
+    return int(Path("/proc/stat").read_text().split()[8]) / TICKS
 
 
 def capacity(keys: int, timers: str = TIMERS) -> tuple[object, ...]:
@@ -43,8 +51,10 @@ class Paced(Server):
     def load(self, settings: str, secs: float) -> Sample:
         """The seed is the number of the round, so that all sides get the same arrivals."""
         self.turns[settings] += 1
+        start, stolen = time.monotonic(), stolen_secs()
         found = self.measure([*self.generator, *settings.split(), f"secs={secs}",
                               f"seed={self.turns[settings]}"], secs)
+        found.figures["stolen_ms"] = 1000 * (stolen_secs() - stolen) / (time.monotonic() - start)
         resident = proc_number(self.first, "status", "VmRSS") * 1024
         found.figures["resident_per_key"] = resident / self.keys
         return found
@@ -60,9 +70,10 @@ class PacedLab(Paced, Lab):
 class Replicated(PacedLab, Cluster):
     """The three nodes of `./quickstart compare`."""
 
-    def __init__(self, work: Workspace, net: Network, keys: int, wraps: bool) -> None:
+    def __init__(self, work: Workspace, net: Network, keys: int, wraps: bool,
+                 build: str = "") -> None:
         super().__init__(work, net, "hermes", wal_bytes=log_size(keys) if wraps else "256MiB",
-                         options=capacity(keys))
+                         options=capacity(keys), build=build)
         self.attach(self.client("paced_load", "cairn", self.endpoints()), keys,
                     self.dataplanes()[0])
         if wraps:
@@ -97,13 +108,14 @@ class ReplicatedRedis(Paced, Redis):
 
 
 class Single(PacedLab):
-    """One node whose worker polls on its own core. All other threads share the client's core."""
+    """One node whose worker has its own core. All other threads share the client's core."""
 
-    def __init__(self, work: Workspace, device: str, keys: int, wraps: bool = False) -> None:
+    def __init__(self, work: Workspace, device: str, keys: int, wraps: bool = False,
+                 idle: str = "spin", build: str = "", timers: str = TIMERS) -> None:
         super().__init__(work, "--nodes", 1, "--links", device, "--wal-bytes", log_size(keys),
-                         *capacity(keys))
+                         *capacity(keys, timers), build=build)
         # `lab up --idle spin` would make the unused switch poll too, and preempt the client.
-        self.reconfigure(lambda _, text: re.sub(r'idle = "\w+"', 'idle = "spin"', text))
+        self.reconfigure(lambda _, text: re.sub(r'idle = "\w+"', f'idle = "{idle}"', text))
         self.env = {"CAIRN_KEY": f"{self.dir}/bench.key", "CAIRN_TRANSPORT": "udp"}
         self.ctl("client", "add", "bench", "--read", "", "--write", "",
                  "--out", self.env["CAIRN_KEY"])
@@ -144,8 +156,8 @@ class Single(PacedLab):
 class Paused(Single):
     """A polling node never leaves its core, so this one is stopped between its turns."""
 
-    def __init__(self, work: Workspace, device: str, keys: int) -> None:
-        super().__init__(work, device, keys)
+    def __init__(self, work: Workspace, device: str, keys: int, build: str = "") -> None:
+        super().__init__(work, device, keys, build=build)
         self.ctl("lab", "kill", "all")
 
     def load(self, settings: str, secs: float) -> Sample:
@@ -158,28 +170,53 @@ class Paused(Single):
 class SingleRedis(Paced, Redis):
     """One server on its own core, without a log. Its client uses TCP or a UNIX socket."""
 
-    def __init__(self, work: Workspace, keys: int, unix: bool = False) -> None:
-        socket = f"{work.dir}/redis.sock"
-        super().__init__(work, options=("--unixsocket", socket) if unix else ())
+    def __init__(self, work: Workspace, keys: int, unix: bool = False, preload: str = "") -> None:
+        socket = work.path("polling.sock" if preload else "redis.sock")
+        super().__init__(work, options=("--unixsocket", socket) if unix else (), preload=preload)
         pin(self.pids[0], SERVER_CORE)
         self.attach([*ON_CLIENT_CORE, work.tool("paced_load"), "redis",
                      socket if unix else self.address], keys, self.pids[0])
 
-    def load_awake(self, secs: float) -> Sample:
-        """Measure Redis' best case. The client polls, and a process of idle priority keeps the
-        server's core from sleeping. That process counts as server time."""
-        self.pids.append(self.work.spawn("awake", [
-            "taskset", "-c", str(SERVER_CORE), "chrt", "--idle", "0",
-            "sh", "-c", "while :; do :; done"]).pid)
+
+class PollingRedis(SingleRedis):
+    """A server that polls its sockets, as a polling node does. It would never leave its core, so
+    it is stopped between its turns."""
+
+    def __init__(self, work: Workspace, keys: int, unix: bool = False) -> None:
+        library = work.tool("polling_epoll.so")
+        if not os.path.exists(library):
+            raise Failed(f"{library} is missing; build the target perf/polling_epoll.so")
+        super().__init__(work, keys, unix, library)
+        os.kill(self.first, signal.SIGSTOP)
+
+    def load(self, settings: str, secs: float) -> Sample:
+        os.kill(self.first, signal.SIGCONT)
         try:
-            return self.load("poll=1", secs)
+            sleeps = proc_number(self.first, "status", "voluntary_ctxt_switches")
+            found = super().load(settings, secs)
+            sleeps = proc_number(self.first, "status", "voluntary_ctxt_switches") - sleeps
         finally:
-            self.work.stop([self.pids.pop()])
+            os.kill(self.first, signal.SIGSTOP)
+        if sleeps > found.rate * secs / 100:
+            raise Failed(f"the polling Redis slept {sleeps} times; use a build that calls "
+                         "epoll_wait in the shared C library")
+        return found
+
+    def stop(self) -> None:
+        with contextlib.suppress(ProcessLookupError):
+            os.kill(self.first, signal.SIGCONT)
+        super().stop()
 
 
-def echo(work: Workspace, secs: float) -> Sample:
+def control(work: Workspace, secs: float) -> Sample:
+    """Time empty steps on the server's core, with the clock that times background steps."""
+    return work.measure(["taskset", "-c", str(SERVER_CORE), work.tool("paced_load"), "control",
+                         "cpu", f"secs={secs}"], [], secs)[1]
+
+
+def echo(work: Workspace, secs: float, build: str = "") -> Sample:
     """Measure a frame's round trip over memif between the same two cores."""
-    tool, link = work.tool("paced_load"), f"cairn-echo-{os.getpid()}:0"
+    tool, link = f"{build or work.build}/perf/paced_load", f"cairn-echo-{os.getpid()}:0"
     peer = work.spawn("reflect", ["taskset", "-c", str(SERVER_CORE), tool, "reflect",
                                   f"memif-server:{link}"]).pid
     try:

@@ -14,6 +14,7 @@ from benchlib.servers import Server
 from benchlib.workspace import DISTURBED, Failed, Sample
 
 SCHEMA = "cairn.paired/1"
+EARLIER = "earlier build"  # the side that shows whether a row has become slower
 
 
 @dataclass(frozen=True)
@@ -189,9 +190,10 @@ def row_text(row: Measured, width: int = 22) -> list[str]:
         if series is row.best_peer():
             line += "  baseline" + ("" if row.figure == "rate" else f" of {row.figure}")
         elif not series.is_peer:
-            line += f"  {spread(row.ratios(series)):22}"
-            if all(row.best_peer().values("p99_us")):
-                line += f"{statistics.median(row.ratios(series, 'p99_us')):6.2f}"
+            line += f"  {spread(row.ratios(series))}"
+        if series.name == EARLIER and not series.is_peer:
+            ours, earlier = (s.values(row.figure) for s in (row.series[0], series))
+            line += f"; this build has {spread(ratios(ours, earlier))} of it"
         lines.append(line.rstrip())
     return lines
 
@@ -204,7 +206,7 @@ def warning(others: float) -> str:
 def text(table: Table) -> str:
     width = max([22, *(len(series.name) for row in table.rows for series in row.series)])
     lines = [f"  {'':{width}}{'per second':>11}{'p50 us':>10}{'p99 us':>10}{'CPU us':>9}"
-             f"{'servers':>9}  {'ratio (range)':22}{'of p99':>6}"]
+             f"{'servers':>9}  ratio (range)"]
     lines = [] if all(row.details for row in table.rows) else lines
     lines += [line for row in table.rows for line in row_text(row, width)]
     lines += ["", table.caption(), *([", ".join(table.versions) + "."] if table.versions else []),

@@ -265,8 +265,10 @@ class Redis(Server):
     default they never rewrite their logs, which spares them the counterpart of compaction."""
 
     def __init__(self, work: Workspace, net: Network = Network(), durable: bool = False,
-                 name: str = "redis-server", options: tuple[str, ...] = ()) -> None:
+                 name: str = "redis-server", options: tuple[str, ...] = (),
+                 preload: str = "") -> None:
         path = program(name)
+        launcher = ["env", f"LD_PRELOAD={preload}"] if preload else []
         kind = "Valkey" if "valkey" in os.path.basename(path) else "Redis"
         super().__init__(work, f"{kind} {version_of(path)}")
         ports = free_ports(3 if durable else 1)
@@ -278,9 +280,9 @@ class Redis(Server):
         for host, port in zip(net.hosts, ports):
             replica = ["--replicaof", *self.address.split(":")] if self.pids else []
             self.pids.append(work.serve(f"{kind}-{port}", [
-                *host.enter, path, "--bind", host.address, "--port", str(port), "--save", "",
-                "--protected-mode", "no", "--dir", work.fresh(f"{kind}-{port}"), *options,
-                *replica], port, host.address))
+                *host.enter, *launcher, path, "--bind", host.address, "--port", str(port),
+                "--save", "", "--protected-mode", "no", "--dir", work.fresh(f"{kind}-{port}"),
+                *options, *replica], port, host.address))
         for host, port in zip(net.hosts[1:], ports[1:]):
             await_reply(f"{host.address}:{port}", "info replication", "master_link_status:up")
             await_reply(f"{host.address}:{port}", "info persistence", "aof_rewrite_in_progress:0")
