@@ -304,9 +304,10 @@ class Lab:
             taken.append(json.loads(done.stdout)["counters"])
         return taken
 
-    def metric(self, series):
-        """The value of a series at the first node that responds, or None."""
-        lines = self.ctl("metrics", code=0).out.splitlines()
+    def metric(self, series, node=None):
+        """The value of a series at the node, by default the first that responds, or None."""
+        target = () if node is None else self.socket(node)
+        lines = self.ctl("metrics", *target, code=0).out.splitlines()
         return next((float(s.split()[-1]) for s in lines if s.startswith(series + " ")), None)
 
     def counted(self, name):

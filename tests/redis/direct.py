@@ -119,8 +119,9 @@ def commands(lab):
         client.says("OK", "SELECT", 1)
         client.many([("SET", text, "a"), ("SET", table, "b")])
         counts("direct_reads", [b"a", b"b"], "MGET", text, table)
-    until(lambda: lab.metric("cairn_redis_direct_reads_total") > 0 and
-          lab.metric('cairn_redis_direct_fallbacks_total{reason="unsupported"}') > 0, 30, "metrics")
+    until(lambda: lab.metric("cairn_redis_direct_reads_total", node) > 0 and
+          lab.metric('cairn_redis_direct_fallbacks_total{reason="unsupported"}', node) > 0,
+          30, "metrics")
     with Client(lab.operator(node)) as operator, Client(lab.redis(node)) as client:
         operator.says("OK", "ACL", "SETUSER", "limited", "on", ">secret", "+@all", "~other:*")
         client.says("OK", "AUTH", "limited", "secret")
