@@ -240,10 +240,16 @@ static void see_evictions(struct membership *m, const struct membership_state *n
 	}
 }
 
-void membership_adopt(struct membership *m, const struct membership_state *s,
+bool membership_adopt(struct membership *m, const struct membership_state *s,
 		      struct membership_actions *a)
 {
 	must(s->revision > m->agreed.revision);
+	/*
+	 * Epochs only grow within one history. A later revision with an earlier epoch comes from a
+	 * history that the cluster has left, because a disk lost entries that it had acknowledged.
+	 */
+	if (s->epoch < m->view.epoch)
+		return false;
 	if (m->agreed.members != 0 && s->version > m->agreed.version)
 		membership_note(m, NOTE_VERSION, m->config.node, s->version);
 	see_evictions(m, s);
@@ -261,6 +267,7 @@ void membership_adopt(struct membership *m, const struct membership_state *s,
 	lease_update(m, a);
 	if (retired(m) && m->started)
 		membership_restart_to_rejoin(m, m->config.incarnation, a);
+	return true;
 }
 
 /* ---- the door -------------------------------------------------------------------------------- */
