@@ -16,7 +16,8 @@ declare -A dependencies=(
 	[develop]="g++ libcmocka-dev=cmocka.pc libbenchmark-dev=benchmark.pc"
 	[clang]="clang llvm=llvm-symbolizer libclang-rt-dev=-"
 	[lint]="clang-format clang-tidy shellcheck flake8 mypy golang-go=go lua-check=luacheck
-		php-cli=php ruby yamllint ca-certificates=-"
+		php-cli=php ruby yamllint ca-certificates=- python3-typeshed=-
+		python3-jinja2=jinja2.py"
 	[lab]="curl gdb procps=ps util-linux=setsid redis-tools=redis-cli python3-redis=redis.py
 		strace"
 	[network]="iproute2=ip iputils-ping=ping mount nftables=nft tcpdump openssh-client=ssh
@@ -42,7 +43,13 @@ declare -A dependencies=(
 		busybox-static=busybox"
 	[image]="squashfs-tools=mksquashfs mtools dosfstools=mkfs.fat fdisk kmod cpio xorriso
 		systemd=systemctl xz-utils=xz signify-openbsd debian-archive-keyring=- mmdebstrap
-		python3 qemu-utils=qemu-img jq libfyaml-utils=fy-tool sbsigntool=sbsign openssl"
+		python3 qemu-utils=qemu-img libfyaml-utils=fy-tool sbsigntool=sbsign openssl
+		python3-yaml=yaml.py python3-jinja2=jinja2.py"
+	[cloudinit]="python3-configobj=configobj.py python3-jsonpatch=jsonpatch.py
+		python3-jsonschema=jsonschema.py python3-netifaces=netifaces.py
+		python3-oauthlib=oauthlib.py python3-requests=requests.py python3-serial=serial.py"
+	[libvirt]="libvirt-daemon=libvirtd libvirt-daemon-driver-qemu=- libvirt-clients=virsh
+		virtinst=virt-install cloud-image-utils=cloud-localds swtpm-tools=swtpm_setup"
 	[container]="debian-archive-keyring=-"
 	[runtime]="runc umoci iproute2=ip nftables=nft"
 	[boards]="qemu-system-arm=qemu-system-aarch64 qemu-efi-aarch64=-"

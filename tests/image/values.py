@@ -40,7 +40,7 @@ class Machine:
 
     def __init__(self, root, build):
         self.root, self.hacked = root, os.path.join(root, "hacked")
-        for name in sorted(os.listdir(SCRIPTS)):
+        for name in sorted(set(os.listdir(SCRIPTS)) - {"drive"}):
             with open(os.path.join(SCRIPTS, name), encoding="utf-8") as f:
                 self.write("usr/lib/cairn/" + name, re.sub(ROOT_PATHS, root + "/", f.read()), 0o755)
         for name in MOCKED:
