@@ -21,7 +21,7 @@ MODULES = ("virtio_ring virtio virtio_pci_modern_dev virtio_pci_legacy_dev virti
            "loop cdrom isofs nls_cp437 nls_ascii fat vfat crc16 crc32c_generic mbcache jbd2 ext4 "
            "efivarfs")
 PROGRAMS = ("busybox bash lsblk sfdisk mkfs.vfat mkfs.ext4 fsck.ext4 blockdev tar diff head mount "
-            "umount flock findfs blkid mountpoint efibootmgr e2label wipefs mktemp cmp")
+            "umount flock findfs blkid mountpoint efibootmgr e2label wipefs mktemp cmp resize2fs")
 # lsblk reads labels and UUIDs from udev's database.
 UDEVADM = """#!/bin/bash
 mkdir -p /run/udev/data
@@ -45,7 +45,7 @@ def boot(lab, kernel):
     subprocess.run([IMAGE / "disk.sh", lab.path("files"), lab.path("stick")], check=True)
     subprocess.run([IMAGE / "iso.sh", lab.path("stick"), lab.path("cd")], check=True)
     files = {f"usr/lib/cairn/{name}": IMAGE / "files/usr/lib/cairn" / name
-             for name in ("answers", "disk", "filesystem", "install", "volume")}
+             for name in ("answers", "disk", "filesystem", "install", "template", "volume")}
     for program in PROGRAMS.split():
         files.update(initrd.with_libraries(shutil.which(program)))
     pathlib.Path(lab.path("udevadm")).write_text(UDEVADM)

@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""encryption.py BUILD_DIR: power failures at each step of encrypting and erasing the data
-partition. The LUKS headers are real, but the TPM and the device mapper are stand-ins, which
-tests/guests/security.py does without. Needs root."""
+"""encryption.py BUILD_DIR [CASE...]: power failures at each step of encrypting and erasing the data
+partition, and of changing its keys. The LUKS headers are real, but the TPM and the device mapper
+are stand-ins, which tests/guests/security.py does without. Needs root."""
 import itertools
 import os
 import shutil
@@ -27,14 +27,27 @@ STAND_INS = {
         case $1 in
         open) [ "$3" != --test-passphrase ] || exec $real "$@"
             key=/test/tpm; [ "$5" != --key-file ] || key=$6
-            $real open --test-passphrase --key-file "$key" "$2" || exit
+            [ $key != /test/tpm ] || slot=$($real luksDump "$2" | sed -n 's/^\\tKeyslot: *//p')
+            $real open --test-passphrase --disable-external-tokens --key-file "$key" \\
+                ${slot:+--key-slot $slot} "$2" || exit
+            [ "$3" != --token-only ] || exit 0
             contents=/test/$($real luksUUID "$2")
             truncate -s 16M "$contents" && ln -s "$contents" "/dev/mapper/$3" ;;
         close) rm "$2" ;;
         *) exec $real "$@" ;;
         esac""",
-    "systemd-cryptenroll": STEP + """[ "$1" = --wipe-slot=tpm2 ] || /usr/sbin/cryptsetup \\
-        luksAddKey --pbkdf pbkdf2 --pbkdf-force-iterations 1000 -d "${1#*=}" "$4" /test/tpm""",
+    # Like the real one, it does nothing if there is a token, and wipes slots without the TPM.
+    "systemd-cryptenroll": STEP + """real=/usr/sbin/cryptsetup disk=${*: -1}
+        slot=$($real luksDump $disk | sed -n 's/^\\tKeyslot: *//p')
+        if [ "$1" = --wipe-slot=tpm2 ]; then
+            [ -n "$slot" ] || exit 0
+            $real luksKillSlot -q $disk $slot < /dev/null && $real token remove --token-id 0 $disk
+        elif [ -z "$slot" ]; then
+            slot=$($real luksAddKey -v --pbkdf pbkdf2 --pbkdf-force-iterations 1000 -d "${1#*=}" \\
+                $disk /test/tpm | sed -n 's/Key slot \\(.*\\) created.*/\\1/p')
+            [ -n "$slot" ] && echo '{"type": "systemd-tpm2", "keyslots": ["'$slot'"]}' |
+                $real token import --disable-external-tokens $disk
+        fi""",
     "blkdiscard": STEP + 'fallocate -p -o "$5" -l $(($(stat -c %s "$6") - (16 << 20))) "$6"',
     "mkfs.ext4": STEP + 'exec /usr/sbin/mkfs.ext4 "$@"',
     "dd": '[[ $1 == if=/run/* ]] || exec /bin/dd "$@"\n' + STEP + 'exec /bin/dd "$@"',
@@ -161,20 +174,160 @@ def damaged_or_locked(new_machine):
             machine.install()
 
 
-def test(build, _):
+class Volumes(Machine):
+    """Its partition and its data disk stay files between commands."""
+    DEVICES = PARTITION, "/dev/log"
+
+    def prepare(self):
+        self.add_tpm()
+        self.boot()
+        self.do("partx", "--add", "/dev/vda")
+        run("truncate", "-s", "32M", self.path("dev/log"))
+        self.volume("begin_volume /dev/log $recovery_key && enroll_tpm /dev/log $recovery_key")
+        self.write("run/cairn-setup/data-disk", "/dev/log\n")
+        self.write("test/old", self.read("data/recovery-key"))
+        self.do("sh", "-c", f"cp {' '.join(self.DEVICES)} /tmp")
+
+    def rewind(self):
+        self.do("sh", "-c", "cp /tmp/vda2 /tmp/log /dev; cp /test/old /data/recovery-key")
+
+    def shell(self, command, steps=-1):
+        """Returns None if the power failed after that number of steps."""
+        self.write("test/steps", str(steps))
+        done = self.do("bash", "-c", command)
+        return None if steps >= 0 > int(self.read("test/steps")) else done
+
+    def volume(self, command, steps=-1):
+        return self.shell(f". /usr/lib/cairn/volume && {command}", steps)
+
+    def opens(self, key, device=PARTITION):
+        return self.volume(f"is_key_of {device} {key}").returncode == 0
+
+    def tpm_opens(self, secret, device=PARTITION):
+        self.write("test/tpm", secret)
+        return self.volume(f"tpm_opens {device}").returncode == 0
+
+    def slots(self):
+        return self.volume(f"describe_header {PARTITION}").stdout.count("slot ")
+
+
+def replaced_tpm(new_machine):
+    machine = new_machine(Volumes)
+    machine.prepare()
+    enroll = f"enroll_tpm {PARTITION} $recovery_key"
+    for steps in itertools.count():
+        machine.rewind()
+        machine.write("test/tpm", "second")
+        finished = machine.volume(enroll, steps)
+        expect(machine.opens("/test/old"), f"the recovery key fails after step {steps}")
+        expect(machine.tpm_opens("second") or machine.tpm_opens("first"), f"no TPM, step {steps}")
+        if finished:
+            break
+    expect(steps > 8 and machine.tpm_opens("second") and machine.slots() == 2, "the old TPM stays")
+    before = Path(machine.path(PARTITION)).read_bytes()
+    expect(machine.volume(enroll).returncode == 0, "the same TPM is accepted")
+    os.unlink(machine.path("test/tpm"))
+    expect(machine.volume(enroll).returncode != 0, "an unavailable TPM is not enrolled")
+    machine.write("test/tpm", "third")
+    machine.play({"systemd-cryptenroll": "echo forgetful > /test/other; /usr/sbin/cryptsetup "
+                  'luksAddKey --pbkdf pbkdf2 -i 1 -d "${1#*=}" "$4" /test/other'})
+    expect(machine.volume(enroll).returncode != 0, "a TPM that releases no key is not enrolled")
+    expect(Path(machine.path(PARTITION)).read_bytes() == before, "the header has changed")
+
+
+def rotated_key(new_machine):
+    machine = new_machine(Volumes)
+    machine.prepare()
+    request = "echo recovery-key alice rotate | /usr/lib/cairn/request"
+    for steps in itertools.count():
+        machine.rewind()
+        finished = machine.shell(request, steps)
+        for device in machine.DEVICES:
+            expect(machine.opens("$recovery_key", device) and machine.tpm_opens("first", device),
+                   f"{device} is locked after step {steps}")
+        done = finished or machine.shell(request)
+        key = machine.read("data/recovery-key")
+        expect(done.stdout == f"{key}\ndone\n" and key not in done.stderr, done.stdout)
+        expect(machine.slots() == 2 and not any(
+            machine.opens("/test/old", device) for device in machine.DEVICES), "an old key remains")
+        if finished:
+            break
+    expect(steps > 10, f"only {steps} steps were interrupted")
+
+    def refuses(reason):
+        text = machine.shell(request).stdout
+        expect(reason in text and "failed 5" in text, text)
+        expect(machine.read("data/recovery-key") == key and machine.opens("$recovery_key") and
+               machine.slots() == 2, f"the keys have changed: {reason}")
+
+    machine.write("test/tpm", "second")
+    refuses("the TPM does not open")
+    machine.write("test/tpm", "first")
+    os.mkdir(machine.path("data/recovery-key.next"))
+    refuses("cannot be written")
+    os.unlink(machine.path("run/cairn-setup/data-disk"))
+    machine.write("data/config/disk", "id = absent\n")
+    refuses("the data disk is not available")
+
+
+class Cloned(Machine):
+    """/data is a directory here, so this gives each file system its own."""
+
+    def __init__(self, folder, build):
+        super().__init__(folder, build)
+        os.makedirs(self.path("boot"), exist_ok=True)
+        self.play({"mkfs.ext4": STEP + 'rm -rf /data/*; exec /usr/sbin/mkfs.ext4 "$@"',
+                   "tar": STEP + 'exec /bin/tar "$@"', "mv": STEP + 'exec /bin/mv "$@"'})
+
+    def prepare(self):
+        """Returns the template's recovery key."""
+        self.boot()
+        for name in "config/operators", "config/signers", "ssh/key", "renew-volume":
+            self.write(f"data/{name}", name)
+        self.add_tpm()
+        return self.read("data/recovery-key")
+
+
+def cloned_template(new_machine):
+    for steps in itertools.count():
+        machine = new_machine(Cloned)
+        machine.add_tpm()
+        old = machine.prepare()
+        finished = machine.boot(steps)
+        machine.expect_encrypted()
+        expect(machine.read("data/recovery-key") != old and not machine.read("data/ssh/key"),
+               f"the template's secrets remain after step {steps}")
+        expect(machine.read("data/config/signers") and machine.read("data/config/operators") and
+               not machine.read("boot/template.tar"), f"the settings after step {steps}")
+        if finished:
+            break
+    machine = new_machine(Cloned)
+    machine.prepare()
+    expect("Overwriting" not in machine.boot(), "an unencrypted template is overwritten")
+    machine.expect_encrypted()
+    for data in "config/node.toml", "cairn/stream-0.wal":
+        machine.write(f"data/{data}", "data")
+        machine.write("data/renew-volume", "")
+        expect("formatted" not in machine.boot() and machine.read(f"data/{data}"), "a node is lost")
+        os.unlink(machine.path(f"data/{data}"))
+
+
+def test(build, names):
     enter(sys.argv)
     with tempfile.TemporaryDirectory(prefix="cairn-encryption-") as folder:
-        def new_machine():
+        def new_machine(kind=Machine):
             run("umount", "-R", "-l", folder)
             run("mount", "-t", "tmpfs", "tmpfs", folder)
-            return Machine(f"{folder}/machine", os.path.abspath(build))
+            return kind(f"{folder}/machine", os.path.abspath(build))
 
         run("mount", "-t", "tmpfs", "tmpfs", folder)
         try:
             for case in (first_boot, conversion, data_is_never_converted, failing_tpm,
-                         interrupted_plain_format, damaged_or_locked):
-                case(new_machine)
-                note(f"passed: {case.__name__}")
+                         interrupted_plain_format, damaged_or_locked, replaced_tpm, rotated_key,
+                         cloned_template):
+                if case.__name__ in names or not names:
+                    case(new_machine)
+                    note(f"passed: {case.__name__}")
         finally:
             run("umount", "-R", "-l", folder)
 

@@ -29,7 +29,7 @@ EXEMPT = {
         "lab partition"),
     "it needs an appliance or a PCI NIC": (
         "system status", "system update", "system back", "system restart",
-        "system recovery-key", "nic bind"),
+        "system recovery-key", "system rotate-recovery-key", "nic bind"),
     "other commands of this test run it": (
         "cluster init", "node register", "member replace", "node lock", "node configure",
         "backups run", "remote", "provision", "keys new", "record-deletion"),

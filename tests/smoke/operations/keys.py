@@ -40,7 +40,7 @@ CHANGE = {"lease grant", "lease renew", "lease keep-alive", "lease revoke",
           "kv persist", "kv txn", "kv import", "backups restore", "redis", "keys install",
           "keys set", "keys rotate", "keys retire", "keys export", "client add", "client grant",
           "client revoke", "client rotate", "client retire", "client remove", "provision",
-          "record-deletion", "system recovery-key"}
+          "record-deletion", "system recovery-key", "system rotate-recovery-key"}
 HERE = {"hosted export", "bench report",
         "lock", "elect campaign",
         "lab up", "lab down", "lab status", "lab kill", "lab start", "lab add", "lab fault",
