@@ -230,7 +230,7 @@ def update(build, images):
 
 def download(name, images):
     """Fill the caches before a scenario loses access to the network."""
-    if name in ("update", "encrypted"):
+    if name in ("update", "encrypted", "rollback"):
         previous_image(images)
     if name == "board":
         for package in ("u-boot-qemu", "u-boot-rpi", "raspi-firmware"):

@@ -92,6 +92,10 @@ def eslint(runner):
     runner.check("download ESLint", "fetch_eslint")
 
 
+def cloud_init(runner):
+    runner.check("download cloud-init", "unpack_programs cloud-init")
+
+
 def prometheus(runner):
     runner.check("download Prometheus", "unpack_programs prometheus")
 
@@ -141,7 +145,9 @@ def deployment(runner):
 
 def appliance_security(runner):
     for summary, script in (("encryption and Secure Boot", "security.py"),
-                            ("qcow2 disks with NoCloud drives, and a conversion", "hypervisor.py")):
+                            ("qcow2 disks with NoCloud drives, and a conversion", "hypervisor.py"),
+                            ("clones, enlarged disks, new keys and a rollback", "lifecycle.py"),
+                            ("the manual's commands for libvirt", "libvirt_guide.py")):
         runner.check(summary, "CAIRN_IMAGE_FAST=1 build_image && "
                      "build release product perf/check/cairn-check && "
                      f"run tests/guests/{script} .build/release .build/image")
@@ -186,8 +192,8 @@ PARTS = {
                      root=True),
     "previous": Part("the previous release's own tests against the new programs",
                      "lab network backups package redis", root=True),
-    "appliance": Part("the appliance's scripts, emulated NICs", "lab network guest image",
-                      root=True),
+    "appliance": Part("the appliance's scripts, emulated NICs",
+                      "lab network guest image cloudinit", root=True, before=cloud_init),
     "container": Part("the container image under an OCI runtime", "package container runtime",
                       root=True, build="", after=container),
 }
@@ -204,7 +210,7 @@ if X86:
                                "lab network package guest image cross boards", root=True, build="",
                                after=deployment)
     PARTS["security"] = Part("encrypted appliances, Secure Boot and virtual disks",
-                             "lab network package guest image", root=True, build="",
+                             "lab network package guest image libvirt", root=True, build="",
                              after=appliance_security)
     PARTS["arm64"] = Part("a cross build, tested under emulation",
                           "lab network image cross boards", root=True, build="", after=arm64)
