@@ -167,6 +167,7 @@ unit_tests = [
   {'name': 'store', 'deps': storage_dep},
   {'name': 'store_reader', 'deps': [storage_dep, dependency('threads')]},
   {'name': 'superblock', 'deps': [storage_dep, sim_disk_dep]},
+  {'name': 'budget', 'deps': storage_dep},
   {'name': 'pace', 'deps': storage_dep},
   {'name': 'wal', 'deps': [storage_dep, sim_disk_dep], 'rigs': ['wal']},
   {'name': 'wal_ring', 'deps': [storage_dep, sim_disk_dep]},

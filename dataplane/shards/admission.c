@@ -2,6 +2,7 @@
 /* Admission control: limits new updates by the free space in the store and the log. */
 #include "dataplane/shards/shards.h"
 
+#include "dataplane/shards/budget.h"
 #include "replication/core/space/prune.h"
 #include "replication/core/space/reserve.h"
 #include "replication/replica.h"
@@ -38,6 +39,18 @@ static bool restore_fits(const struct shards *s, const struct store_usage *u)
 	       quota_updates_left(s, u) >= in_flight;
 }
 
+/* A retried update names its original coordinator in `prior`. */
+static bool is_retry(const struct wire_message *m)
+{
+	return m->prior != 0;
+}
+
+/* A lock request declares the size of its transaction's record if that is large, or else 0. */
+static uint64_t lock_record_bytes(const struct wire_message *m)
+{
+	return m->ts.version;
+}
+
 enum status admission_of_edit(struct shards *s, uint16_t shard, const struct wire_message *m)
 {
 	struct edit edit = edit_of(m);
@@ -45,18 +58,23 @@ enum status admission_of_edit(struct shards *s, uint16_t shard, const struct wir
 
 	if (edit.change == EDIT_RECORD && !(m->flags & WIRE_META))
 		return commit_space_admit_record(s, m, m->value_bytes);
-	if (edit_locks(&edit) && reserve_is_neutral(m)) {
+	if (!edit_locks(&edit))
+		return STATUS_OK;
+	/* A retry may already have taken its lock, so it never gets a final refusal. */
+	if (reserve_is_neutral(m)) {
 		enum status space = commit_space_admit_lock(s, m);
 
 		if (space != STATUS_OK)
-			return m->prior != 0 ? STATUS_BUSY : space;
+			return is_retry(m) ? STATUS_BUSY : space;
 	}
-	if (!edit_locks(&edit) || m->ts.version == 0 || m->prior != 0)
+	if (lock_record_bytes(m) == 0 || is_retry(m))
 		return STATUS_OK;
+	/* The transaction fails before it takes a lock if the cluster could not store its record.
+	 */
 	status = replica_status(s->base->replica[shard]);
-	if (status.value_bytes == 0)
-		return STATUS_OK;
-	return m->ts.version > status.value_bytes ? STATUS_TOO_LARGE : STATUS_OK;
+	if (status.value_bytes != 0 && lock_record_bytes(m) > status.value_bytes)
+		return STATUS_TOO_LARGE;
+	return STATUS_OK;
 }
 
 /* Deletes are always accepted, because they are the way to free space. */
@@ -73,9 +91,13 @@ static enum space space_of(const struct shards *s, const struct store_usage *u)
 static struct store_usage usage_after_eviction(struct shards *s)
 {
 	struct store_usage u = quota_usage(s), kept = without_loose_bodies(s, u);
+	bool has_loose_bodies = kept.blob_used != u.blob_used;
 
-	if (kept.blob_used == u.blob_used || s->base->count.space != SPACE_OK || s->base->failed ||
-	    s->base->apart || space_of(s, &u) == space_of(s, &kept))
+	if (!has_loose_bodies || s->base->count.space != SPACE_OK)
+		return u;
+	if (s->base->failed || s->base->apart) /* such a node must not write to its log */
+		return u;
+	if (space_of(s, &u) == space_of(s, &kept))
 		return u;
 	log_body_collect(s->log, 0, INT64_MAX);
 	return quota_usage(s);
@@ -94,7 +116,8 @@ static bool can_evict_stale(struct shards *s)
 	bool some = false;
 
 	for (uint16_t i = 0; i < s->base->shard_count; i++)
-		some |= replica_makes_way(s->base->own[i]);
+		if (replica_makes_way(s->base->own[i]))
+			some = true;
 	return some;
 }
 
@@ -142,9 +165,9 @@ static bool fits_without_tombstones(struct shards *s, struct store_usage u)
 static bool is_replaying(const struct shards *s)
 {
 	struct store_usage u = store_usage(s->store); /* the entries may have used the overdraft */
+	bool is_store_full = u.keys == u.keys_max || store_updates_left(s->store) == 0;
 
-	if (s->base->sb.engine != ENGINE_RAFT || s->log->fill == LOG_OVERFULL ||
-	    u.keys == u.keys_max || store_updates_left(s->store) == 0)
+	if (s->base->sb.engine != ENGINE_RAFT || s->log->fill == LOG_OVERFULL || is_store_full)
 		return false;
 	for (uint16_t i = 0; i < s->base->shard_count; i++)
 		if (replica_status(s->base->own[i]).copying)
@@ -189,12 +212,6 @@ static uint64_t unpromised_updates(const struct shards *s)
 	return (bytes - min_u64(bytes, s->promised)) / log_with_overhead(RECORD_BYTES_MAX);
 }
 
-/* Returns how many of these updates, of any size, leave `held_bytes` free. */
-static uint64_t unheld_updates(uint64_t updates, uint64_t held_bytes)
-{
-	return updates - min_u64(updates, held_bytes / RECORD_BYTES_MAX);
-}
-
 /*
  * A Raft entry takes its memory only when it is applied. By then, large values may have taken their
  * share of the store. Returns how many entries, of any size, fit in what they leave.
@@ -207,67 +224,73 @@ static uint64_t updates_beside_transfers(const struct shards *s, const struct st
 	return store_updates_within(s->store, max_u64(bytes, s->low_blob / QUOTA_ENTRY_SHARE));
 }
 
-/*
- * Computes how many new keys to allow until the next refresh. Updates in flight may not have store
- * entries yet, either here (Raft) or on peers that admit updates concurrently (Hermes). One update
- * is always allowed, since the reserve covers it.
- */
-static void compute_budgets(struct shards *s, const struct store_usage *u)
+static struct budget_space measure_space(const struct shards *s, const struct store_usage *u)
 {
-	uint64_t keys = u->keys_max - u->keys, open = 0, nodes, updates;
-
-	if (s->base->shard_count == 0)
-		return;
-	keys -= min_u64(keys, s->low_keys / 2 + s->hosted.held.keys);
-	/* A peer may still hold these tombstones. Only its reserve is sure to be free. */
-	if (s->base->now_ns < s->collected_until_ns && s->base->sb.engine == ENGINE_HERMES)
-		keys -= min_u64(keys - min_u64(keys, s->low_keys / 2),
-				s->collected[0] + s->collected[1]);
-	updates = log_updates_left(s->log);
-	if (s->log->held_bytes != 0) {
-		uint64_t bytes = u->blob_bytes - u->blob_used - s->hosted.held.bytes;
-
-		updates = min_u64(unheld_updates(updates, s->log->held_bytes),
-				  bytes / (RECORD_BYTES_MAX + RECORD_BYTES_MAX / 6));
-		updates = max_u64(updates, 1);
-	}
-	if (s->promised != 0)
-		updates = min_u64(updates, unpromised_updates(s));
-	keys = min_u64(min_u64(keys, quota_updates_left(s, u)), updates);
-	if (s->base->sb.engine == ENGINE_RAFT) {
-		/* Some worker may have one shard, and so no overdraft. */
-		if (2 * s->quota.period > s->base->sb.shard_count)
-			keys = min_u64(keys, updates_beside_transfers(s, u));
-		if (s->base->shard_count > 1) /* remote leaders' updates are seen late */
-			keys /= 2;
-		if (keys / s->base->shard_count >= s->base->config.raft.entries_max) {
-			s->key_budget = UINT32_MAX; /* more than a Raft log can hold */
-			return;
-		}
-		for (uint16_t i = 0; i < s->base->shard_count; i++)
-			open += replica_status(s->base->own[i]).unapplied;
-		s->key_budget = (uint32_t)(keys / s->base->shard_count);
-		s->spare = (uint32_t)((keys - min_u64(keys, open)) / s->base->shard_count);
-		return;
-	}
-	nodes = log_coordinators(s->log);
-	s->in_flight_max = (uint32_t)min_u64(max_u64(updates / nodes, 1), UINT32_MAX);
-	keys /= nodes;
-	for (uint16_t i = 0; i < s->base->shard_count; i++)
-		open += replica_ops(s->base->own[i]);
-	s->key_budget = (uint32_t)(keys > open ? keys - open : open == 0);
+	return (struct budget_space) {
+		.free_keys = u->keys_max - u->keys,
+		.reserve_keys = s->low_keys,
+		.store_updates = quota_updates_left(s, u),
+		.log_updates = log_updates_left(s->log),
+		.unpromised_updates = s->promised != 0 ? unpromised_updates(s) : UINT64_MAX,
+		.held_keys = s->hosted.held.keys,
+		.held_log_bytes = s->log->held_bytes,
+		.unheld_store_bytes = u->blob_bytes - u->blob_used - s->hosted.held.bytes,
+	};
 }
 
-/*
- * Returns how many unapplied updates a shard may have: at most its share, and only as far as the
- * budget is unused. Other shards keep what they were granted when more was free.
- */
+static void set_raft_budget(struct shards *s, const struct budget_space *space,
+			    const struct store_usage *u)
+{
+	const uint32_t shard_count = s->base->shard_count;
+	/* Some worker may have one shard, and so no overdraft. */
+	const bool may_lack_overdraft = 2 * s->quota.period > s->base->sb.shard_count;
+	const uint64_t entries_fit =
+		may_lack_overdraft ? updates_beside_transfers(s, u) : UINT64_MAX;
+	const uint64_t entries = budget_raft_entries(space, shard_count, entries_fit);
+	uint64_t unapplied = 0;
+
+	s->key_budget = budget_raft_share(entries, shard_count, s->base->config.raft.entries_max);
+	if (s->key_budget == BUDGET_UNLIMITED)
+		return;
+	for (uint16_t i = 0; i < shard_count; i++)
+		unapplied += replica_status(s->base->own[i]).unapplied;
+	s->spare = budget_raft_spare(entries, shard_count, unapplied);
+}
+
+static void set_hermes_budget(struct shards *s, const struct budget_space *space)
+{
+	const bool peers_may_lag = s->base->now_ns < s->collected_until_ns;
+	const uint64_t tombstones = peers_may_lag ? s->collected[0] + s->collected[1] : 0;
+	struct budget_hermes budget;
+	uint64_t in_flight = 0;
+
+	for (uint16_t i = 0; i < s->base->shard_count; i++)
+		in_flight += replica_ops(s->base->own[i]);
+	budget = budget_for_hermes(space, log_coordinators(s->log), in_flight, tombstones);
+	s->key_budget = budget.new_keys;
+	s->in_flight_max = budget.in_flight_max;
+}
+
+/* Computes how many updates to admit until the next refresh (budget.h). */
+static void compute_budgets(struct shards *s, const struct store_usage *u)
+{
+	if (s->base->shard_count == 0)
+		return;
+
+	const struct budget_space space = measure_space(s, u);
+
+	if (s->base->sb.engine == ENGINE_RAFT)
+		set_raft_budget(s, &space, u);
+	else
+		set_hermes_budget(s, &space);
+}
+
 static uint32_t shard_budget(const struct shards *s, const struct replica *r)
 {
-	if (s->base->count.space != SPACE_OK || s->key_budget == UINT32_MAX ||
+	if (s->base->count.space != SPACE_OK || s->key_budget == BUDGET_UNLIMITED ||
 	    s->base->sb.engine != ENGINE_RAFT)
 		return s->key_budget;
-	return (uint32_t)max_u64(min_u64(s->key_budget, replica_status(r).unapplied + s->spare), 1);
+	return budget_for_raft_shard(s->key_budget, s->spare, replica_status(r).unapplied);
 }
 
 /*
@@ -277,13 +300,15 @@ static uint32_t shard_budget(const struct shards *s, const struct replica *r)
 static void limit_snapshots(struct shards *s, bool full)
 {
 	struct log_pressure log = log_pressure(s->log);
-	bool prunes = (full || log.excess != 0) && !s->base->failed && can_evict_stale(s);
+	bool is_short = full || log.excess != 0;
+	bool prunes = is_short && !s->base->failed && can_evict_stale(s);
 	bool exhausted = !prunes && log.excess > s->base->sb.segment_bytes / 2;
 	bool may_free_space = prunes;
 	uint64_t disk_wait_ns = wal_pending_ns(s->wal, s->base->now_ns);
 
 	for (uint16_t i = 0; full && i < s->base->shard_count; i++)
-		may_free_space |= !replica_status(s->base->own[i]).linked;
+		if (!replica_status(s->base->own[i]).linked)
+			may_free_space = true;
 	for (uint16_t i = 0; i < s->base->shard_count; i++) {
 		struct replica_limits *limits = replica_limits(s->base->own[i]);
 
@@ -304,7 +329,8 @@ static void limit_joins(struct shards *s, bool is_short)
 	bool defer = is_short && can_evict_stale(s), stalled = false;
 
 	for (uint16_t i = 0; i < s->base->shard_count; i++)
-		stalled |= prune_is_stalled(s->base->own[i]);
+		if (prune_is_stalled(s->base->own[i]))
+			stalled = true;
 	for (uint16_t i = 0; i < s->base->shard_count; i++) {
 		struct replica *r = s->base->own[i];
 
@@ -327,23 +353,37 @@ static bool fits_committed(const struct shards *s, uint64_t in_flight)
 	return store_updates_left(s->store) > in_flight || !store_below(&u, 0, s->low_blob / 4);
 }
 
-/* Decides what the reserve still allows while space is low (replication/core/space/reserve.h). */
+/*
+ * Returns what the reserve still allows while space is low (replication/core/space/reserve.h). Each
+ * level ends while a part of the reserve is still free for the more important levels below it.
+ */
+static enum reserve_level choose_reserve_level(const struct shards *s, const struct store_usage *u,
+					       uint64_t updates)
+{
+	/* Each shard or node may always start one update. */
+	const uint64_t in_flight = max_u64(s->base->shard_count, NODES_MAX);
+	const bool is_store_spent = min_u64(u->keys_max - u->keys, updates) <= in_flight ||
+				    store_below(u, s->low_keys / 4, s->low_blob / 8);
+	const bool is_rest_promised =
+		s->promised != 0 && store_below(u, 0, s->low_blob / 2 + s->promised);
+
+	if (is_store_spent || is_rest_promised || !log_admits_restore(s->log))
+		return fits_committed(s, in_flight) ? RESERVE_COMMITTED : RESERVE_NONE;
+
+	const bool can_store_grow = updates > 2 * in_flight &&
+				    !store_below(u, 0, s->low_blob / 3 + s->hosted.held.bytes);
+
+	return can_store_grow && log_admits_ttl(s->log) ? RESERVE_TTL : RESERVE_REPLACE;
+}
+
+/* Shares the updates that the reserve can take among all shards of all nodes. */
 static void limit_reserve(struct shards *s, const struct store_usage *u, uint64_t updates,
 			  bool admits_hosted)
 {
-	uint64_t left = min_u64(u->keys_max - u->keys, updates);
 	uint64_t sources = max_u64(s->base->shard_count, 1) * NODES_MAX;
 	uint64_t share = min_u64(updates, log_updates_left(s->log)) / sources;
-	uint64_t in_flight = max_u64(s->base->shard_count, NODES_MAX);
-	enum reserve_level level = RESERVE_TTL;
+	enum reserve_level level = choose_reserve_level(s, u, updates);
 
-	if (left <= in_flight || !log_admits_restore(s->log) ||
-	    store_below(u, s->low_keys / 4, s->low_blob / 8) ||
-	    (s->promised != 0 && store_below(u, 0, s->low_blob / 2 + s->promised)))
-		level = fits_committed(s, in_flight) ? RESERVE_COMMITTED : RESERVE_NONE;
-	else if (store_below(u, 0, s->low_blob / 3 + s->hosted.held.bytes) ||
-		 updates <= 2 * in_flight || !log_admits_ttl(s->log))
-		level = RESERVE_REPLACE;
 	if (admits_hosted) /* unlike the other updates, theirs create keys */
 		share = min_u64(share, (u->keys_max - u->keys - s->low_keys / 2) / sources);
 	for (uint16_t i = 0; i < s->base->shard_count; i++) {
