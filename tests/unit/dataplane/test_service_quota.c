@@ -254,6 +254,42 @@ static void full_cluster_overwrites(uint8_t engine)
 	end_rig();
 }
 
+/*
+ * To refuse a PUT because its key is new is to read that key. A node that is cut off cannot confirm
+ * such a read, and the other nodes may have created the key in the meantime.
+ */
+static void isolated_node_refuses_no_key(void **state)
+{
+	static struct confirm_board boards[3];
+
+	(void)state;
+	for (uint8_t engine = ENGINE_HERMES; engine <= ENGINE_RAFT; engine++) {
+		uint8_t isolated = 0;
+
+		memset(boards, 0, sizeof(boards));
+		make_rig_of(engine, 3, 0, 1, false);
+		for (uint8_t n = 0; n < 3; n++) {
+			set_keys_max(n, SMALL_KEYS);
+			rig.node[n].config.confirm = &boards[n];
+		}
+		start_all(3);
+		await(0x7);
+		turn(100 * MS);
+		if (engine == ENGINE_RAFT)
+			isolated = raft_leader(replica_raft(worker_replica(worker_of(0), 0)));
+
+		const uint32_t count = fill_up(isolated, LARGE_KEYS);
+
+		turn(10 * MS);
+		assert_int_equal(call(isolated, WIRE_PUT, key(0, count), "new"), STATUS_NO_SPACE);
+		for (uint8_t n = 0; n < 3; n++)
+			rig.node[n].cut = (uint8_t)(n == isolated ? 7 & ~(1 << n) : 1 << isolated);
+		assert_int_not_equal(call(isolated, WIRE_PUT, key(0, count), "new"),
+				     STATUS_NO_SPACE);
+		end_rig();
+	}
+}
+
 static void hermes_full_cluster_overwrites(void **state)
 {
 	(void)state;
@@ -708,6 +744,7 @@ int main(void)
 		cmocka_unit_test(too_small_node_keeps_voting),
 		cmocka_unit_test(tombstones_of_a_read_only_view_fail_the_join),
 		cmocka_unit_test(worker_counts_divide_the_quota),
+		cmocka_unit_test(isolated_node_refuses_no_key),
 		cmocka_unit_test(hermes_full_cluster_overwrites),
 		cmocka_unit_test(raft_full_cluster_overwrites),
 		cmocka_unit_test(lagging_follower_reclaims_tombstones),

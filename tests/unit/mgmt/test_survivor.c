@@ -393,6 +393,27 @@ static void repeated_command(void **state)
 	}
 }
 
+/* A removal raises the node's floor above its incarnation, and no view admits a node below it. */
+static void survivor_starts_above_its_floor(void **state)
+{
+	const uint32_t floor = 40;
+	struct membership_state logged;
+
+	(void)state;
+	format(1, ENGINE_HERMES);
+	initial_state(&logged, ENGINE_HERMES);
+	logged.revision++;
+	logged.members &= (uint8_t) ~(1u << NODE);
+	logged.node[NODE] = (struct membership_node) { .want = WANT_NONE, .floor = floor };
+	simulate_start(&logged);
+	assert_int_equal(survivor.state.node[NODE].floor, floor);
+	assert_int_equal(survivor_recover(&survivor), 0);
+	read_logs();
+	for (uint16_t i = 0; i < STREAMS; i++)
+		assert_true(survivor.stream[i].sb.incarnation > floor);
+	end();
+}
+
 /*
  * Two nodes recover together, and one is lost before both have served. The other can recover alone,
  * even if interrupted, and issues no version that the lost node may have issued.
@@ -660,6 +681,7 @@ int main(void)
 		cmocka_unit_test(together),
 		cmocka_unit_test(other_reports),
 		cmocka_unit_test(repeated_command),
+		cmocka_unit_test(survivor_starts_above_its_floor),
 		cmocka_unit_test(other_is_lost),
 		cmocka_unit_test(partial_state_transfer),
 	};
