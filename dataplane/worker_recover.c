@@ -73,7 +73,10 @@ static void recover_entries(struct worker *w, uint16_t shard, struct recover_res
 			version = ev.entry ? ev.entry->version : 0;
 		}
 		next = replica_step(w->base.replica[shard], &ev, &w->shards.actions);
-		if (ev.kind == EVENT_APPLY && ev.entry && ev.entry->version != version) {
+
+		const bool has_applied = ev.kind == EVENT_APPLY && ev.entry;
+
+		if (has_applied && ev.entry->version != version) {
 			store_seal(w->log.store, ev.entry);
 			(void)log_body_recover_entry(&w->log, shard, ev.entry);
 			if (recovery.told)
@@ -84,10 +87,17 @@ static void recover_entries(struct worker *w, uint16_t shard, struct recover_res
 		must(w->shards.actions.count == 0);
 		/* Otherwise recovery would need more memory than the running node did. */
 		shards_shrink(&w->shards);
-		if (ev.kind == EVENT_APPLY && ev.entry && ev.entry->blob &&
-		    entry_can_shrink(ev.entry))
+		if (has_applied && ev.entry->blob && entry_can_shrink(ev.entry))
 			store_fit(w->log.store, ev.entry);
 	}
+}
+
+/* Compaction may have relocated an older value of a deleted key in the meantime. */
+static bool is_forgotten_by(const struct entry *e, const struct record *forget)
+{
+	const int order = op_ts_compare(entry_ts(e), forget->ts);
+
+	return order == 0 || (order < 0 && (forget->flags & ENTRY_TOMBSTONE));
 }
 
 static void recover_forget(struct worker *w, struct replica *r, const struct record *record)
@@ -98,10 +108,7 @@ static void recover_forget(struct worker *w, struct replica *r, const struct rec
 	if (record->flags & ENTRY_TOMBSTONE)
 		recover_entries(w, record->shard, replay(r, RECOVER_FORGET, record, false));
 	e = store_find(w->log.store, hash, record->key, record->key_bytes);
-	/* Compaction may have relocated an older value of the deleted key in the meantime. */
-	if (e &&
-	    (op_ts_compare(entry_ts(e), record->ts) == 0 ||
-	     ((record->flags & ENTRY_TOMBSTONE) && op_ts_compare(entry_ts(e), record->ts) < 0)))
+	if (e && is_forgotten_by(e, record))
 		store_remove(w->log.store, e);
 	if (record->flags & ENTRY_TOMBSTONE)
 		replay(r, RECOVER_NOTE, &(struct record) { .ts = record->ts }, false);

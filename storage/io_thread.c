@@ -9,6 +9,12 @@
 
 /* ---- system calls ---------------------------------------------------------------------------- */
 
+/* Older kernels and some file systems reject RWF_DSYNC. */
+static bool is_unsupported(int error)
+{
+	return error == ENOSYS || error == EOPNOTSUPP || error == EINVAL;
+}
+
 static ssize_t write_durably(int fd, const struct io_transfer *first, const struct iovec *parts,
 			     uint32_t count)
 {
@@ -16,7 +22,7 @@ static ssize_t write_durably(int fd, const struct io_transfer *first, const stru
 
 	if (!first->needs_flush) {
 		bytes = pwritev2(fd, parts, (int)count, (off_t)first->offset, RWF_DSYNC);
-		if (bytes >= 0 || (errno != ENOSYS && errno != EOPNOTSUPP && errno != EINVAL))
+		if (bytes >= 0 || !is_unsupported(errno))
 			return bytes;
 	}
 	bytes = pwritev(fd, parts, (int)count, (off_t)first->offset);
@@ -60,8 +66,10 @@ static void await(sem_t *semaphore)
 
 static bool continues(const struct io_transfer *a, const struct io_transfer *b)
 {
-	return a->write && b->write && a->offset + a->bytes == b->offset &&
-	       a->direct == b->direct && a->needs_flush == b->needs_flush;
+	const bool are_writes = a->write && b->write;
+	const bool have_same_mode = a->direct == b->direct && a->needs_flush == b->needs_flush;
+
+	return are_writes && have_same_mode && a->offset + a->bytes == b->offset;
 }
 
 /* Performs the first of `waiting` transfers and those that continue it. Returns their number. */

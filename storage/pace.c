@@ -68,8 +68,10 @@ void pace_gather(struct pace *p, uint64_t now_ns, uint32_t updates)
 /* If a small round stops growing early, its clients are all waiting for it. */
 static bool wait_was_useful(const struct pace *p)
 {
-	return p->bursts >= PACE_BURSTS && p->gathered >= ROUND_MIN &&
-	       (p->gathered >= PACE_MANY || p->last_ns >= p->began_ns + p->pause_ns * 3 / 4);
+	const bool has_grown = p->bursts >= PACE_BURSTS && p->gathered >= ROUND_MIN;
+	const bool grew_until_late = p->last_ns >= p->began_ns + p->pause_ns * 3 / 4;
+
+	return has_grown && (p->gathered >= PACE_MANY || grew_until_late);
 }
 
 void pace_began(struct pace *p, uint64_t now_ns)

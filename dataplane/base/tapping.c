@@ -10,10 +10,16 @@ static void count(_Atomic uint64_t *counter)
 			      memory_order_relaxed);
 }
 
+static bool has_recordable_size(const struct frame_info *info)
+{
+	return info->payload_bytes > WIRE_HEADER_BYTES && info->payload_bytes <= TAP_DATA_MAX;
+}
+
 static bool is_wanted(const struct base *b, uint8_t kind)
 {
-	return kind == WIRE_REQUEST || kind == WIRE_REPLY ||
-	       (b->tap.want == TAP_ALL && (kind == WIRE_PEER || kind == WIRE_RAFT));
+	if (kind == WIRE_REQUEST || kind == WIRE_REPLY)
+		return true;
+	return b->tap.want == TAP_ALL && (kind == WIRE_PEER || kind == WIRE_RAFT);
 }
 
 void tapping_frames(struct base *b, enum tap_kind kind, const struct netdev_buf *bufs,
@@ -29,8 +35,7 @@ void tapping_frames(struct base *b, enum tap_kind kind, const struct netdev_buf 
 		bool taken;
 
 		if (!frame_is_udp(bufs[i].data, bufs[i].bytes, &info) ||
-		    info.payload_bytes <= WIRE_HEADER_BYTES || info.payload_bytes > TAP_DATA_MAX ||
-		    !is_wanted(b, info.payload[WIRE_KIND_AT]))
+		    !has_recordable_size(&info) || !is_wanted(b, info.payload[WIRE_KIND_AT]))
 			continue;
 		r.ip = other->ip;
 		r.port = other->port;

@@ -5,8 +5,9 @@
 
 static bool is_small_update(const struct wire_header *h, const struct wire_message *m)
 {
-	return h->kind == WIRE_REQUEST && m->type != WIRE_GET && m->key_bytes != 0 &&
-	       !(m->flags & WIRE_META);
+	const bool is_update = h->kind == WIRE_REQUEST && m->type != WIRE_GET && m->key_bytes != 0;
+
+	return is_update && !(m->flags & WIRE_META);
 }
 
 /* Returns false if the update must wait for log space. */

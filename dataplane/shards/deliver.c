@@ -10,6 +10,26 @@
 #include "replication/replica_prefetch.h"
 #include "replication/replica_storage.h"
 
+_Static_assert(WIRE_OPEN + 1 == WIRE_GET && WIRE_GET + 1 == WIRE_PUT, "is_update needs this order");
+_Static_assert(WIRE_PUT + 1 == WIRE_DEL && WIRE_DEL + 1 == WIRE_CAS, "and is_conditional this one");
+
+static inline bool is_update(const struct wire_message *request)
+{
+	return request->type >= WIRE_PUT;
+}
+
+/* Returns whether the request is an update other than a plain PUT or DEL. */
+static inline bool is_conditional(const struct wire_message *request)
+{
+	return request->type >= WIRE_CAS;
+}
+
+static inline bool is_delete(const struct wire_message *request)
+{
+	return request->type == WIRE_DEL || request->type == WIRE_DELV ||
+	       request->type == WIRE_EDIT_DEL;
+}
+
 static inline struct entry *entry_of(struct shards *s, const struct keyed_message *in)
 {
 	return store_find_likely(s->store, in->likely, in->hash, in->m.key, in->m.key_bytes);
@@ -35,7 +55,8 @@ static struct entry *reserve_entry(struct shards *s, const struct keyed_message 
 	if (*key_budget == 0)
 		return NULL;
 	e = store_insert(s->store, in->hash, m->key, m->key_bytes, value_bytes);
-	*key_budget -= e != NULL;
+	if (e)
+		(*key_budget)--;
 	return e;
 }
 
@@ -169,7 +190,8 @@ static bool prepare(struct shards *s, uint16_t shard, const struct keyed_message
 		return false;
 	if (ev->entry || (m->type != WIRE_INV && m->type != WIRE_COPY))
 		return true;
-	s->failed_allocations += replica_status(s->base->replica[shard]).linked;
+	if (replica_status(s->base->replica[shard]).linked)
+		s->failed_allocations++;
 	return false;
 }
 
@@ -281,13 +303,15 @@ static __attribute__((noinline)) enum verdict screen(struct shards *s, const str
 		return VERDICT_TAKEN;
 	if (!crowded && s->base->now_ns < s->watchers.writes.end_ns && write_pause_refuses(m))
 		verdict = VERDICT_PAUSED;
-	if (s->locks.active &&
-	    ((verdict == VERDICT_ACCEPTED && lock_queue_screens(s, &ev->from, h, in)) ||
-	     lock_monitor_defers(s, h, m)))
-		return VERDICT_TAKEN;
+	if (s->locks.active) {
+		if (verdict == VERDICT_ACCEPTED && lock_queue_screens(s, &ev->from, h, in))
+			return VERDICT_TAKEN;
+		if (lock_monitor_defers(s, h, m))
+			return VERDICT_TAKEN;
+	}
 	if (m->type == WIRE_EDIT)
 		*ret_refusal = (uint8_t)admission_of_edit(s, h->shard, m);
-	if (m->type >= WIRE_CAS && flush_guard_refuses(s, m))
+	if (is_conditional(m) && flush_guard_refuses(s, m))
 		return VERDICT_PAUSED;
 	return verdict == VERDICT_ACCEPTED && *ret_refusal != STATUS_OK ? VERDICT_REFUSED : verdict;
 }
@@ -298,11 +322,58 @@ static inline enum verdict admit(struct shards *s, struct event *ev, const struc
 {
 	const struct wire_message *m = &in->m;
 	bool is_plain = m->type == WIRE_GET ||
-			(m->type < WIRE_CAS && s->base->now_ns >= s->watchers.writes.end_ns);
+			(!is_conditional(m) && s->base->now_ns >= s->watchers.writes.end_ns);
 
 	if (is_plain && !s->locks.active && !fence_may_screen(&s->fence, m))
 		return crowded ? VERDICT_REFUSED : VERDICT_ACCEPTED;
 	return screen(s, ev, in, crowded, &ev->refusal);
+}
+
+/*
+ * A Hermes coordinator writes its entry as soon as the update starts, so the space must exist now.
+ * Returns false if the request must wait until the updates in flight have returned their budget.
+ */
+static inline bool reserve_for_update(struct shards *s, const struct replica *r,
+				      const struct keyed_message *in, struct event *ev)
+{
+	const bool is_budget_spent = s->key_budget == 0;
+
+	(void)checked_entry_of(s, in);
+	ev->entry = reserve_entry(s, in, &s->key_budget);
+	if (ev->entry || !is_budget_spent)
+		return true;
+	if (s->base->count.space == SPACE_OK)
+		return false;
+	/* A full cluster has no budget, but a few kinds of update may use its reserve. */
+	if (reserve_is_open(r, &in->m))
+		ev->entry = reserve_entry(s, in, &(uint32_t) { 1 });
+	return true;
+}
+
+/* Sets the entry that the engine needs for a request, if any. Returns false if it must wait. */
+static inline bool attach_entry(struct shards *s, struct replica *r, const struct keyed_message *in,
+				struct event *ev)
+{
+	const struct wire_message *m = &in->m;
+
+	must_dbg(!ev->entry);
+	if (m->type == WIRE_GET || is_delete(m)) {
+		ev->entry = checked_entry_of(s, in);
+		return true;
+	}
+	/* A refused update creates no entry, and neither does a Raft update before it commits. */
+	if (s->base->sb.engine == ENGINE_RAFT || ev->crowded) {
+		/* The key may have expired. A full cluster must also recognise an overwrite. */
+		const bool checks_expiry = is_conditional(m) && !ev->crowded;
+
+		if (checks_expiry || (m->key_bytes != 0 && reserve_is_in_use(r)))
+			ev->entry = checked_entry_of(s, in);
+		return true;
+	}
+	/* A sender without a session must not be able to fill the store. */
+	if (m->type == WIRE_OPEN || !replica_client(r, ev->header->session).known)
+		return true;
+	return reserve_for_update(s, r, in, ev);
 }
 
 bool deliver_request(struct shards *s, const struct client_addr *from, const struct wire_header *h,
@@ -328,27 +399,11 @@ bool deliver_request(struct shards *s, const struct client_addr *from, const str
 	ev.paused = verdict == VERDICT_PAUSED;
 	if (m->type == WIRE_OPEN)
 		routes_set_client(s->tx, from->ip, load_u16(m->value + WIRE_OPEN_PAYLOAD));
-	if (m->type == WIRE_GET || m->type == WIRE_DEL || m->type == WIRE_DELV ||
-	    m->type == WIRE_EDIT_DEL) {
-		if (m->ts.version != 0 && m->type == WIRE_GET)
-			push_grant(s->tx, h, m);
-		ev.entry = checked_entry_of(s, in);
-	} else if (s->base->sb.engine == ENGINE_RAFT || ev.crowded) {
-		/* Create no entry for an uncommitted or refused update, but check for expiry. */
-		if ((m->type >= WIRE_CAS && !ev.crowded) ||
-		    (m->key_bytes != 0 && reserve_is_in_use(r)))
-			ev.entry = checked_entry_of(s, in);
-	} else if (m->type != WIRE_OPEN && replica_client(r, h->session).known) {
-		bool none = s->key_budget == 0;
-
-		(void)checked_entry_of(s, in);
-		ev.entry = reserve_entry(s, in, &s->key_budget);
-		if (!ev.entry && none && s->base->count.space == SPACE_OK)
-			return false; /* until the updates in flight complete */
-		if (!ev.entry && none && reserve_is_open(r, m))
-			ev.entry = reserve_entry(s, in, &(uint32_t) { 1 });
-	}
-	if (m->type >= WIRE_PUT)
+	if (m->type == WIRE_GET && m->ts.version != 0)
+		push_grant(s->tx, h, m);
+	if (!attach_entry(s, r, in, &ev))
+		return false;
+	if (is_update(m))
 		sampler_request(&s->base->sampler, s->base->now_ns, h->session, m);
 	if (ev.entry && (ev.entry->flags & ENTRY_META) && m->type == WIRE_GET) {
 		integrity_sample_body(s->log, ev.entry);

@@ -63,9 +63,14 @@ static uint8_t *name_of(const struct feed *f, const struct change *c)
 
 static bool has_space(const struct feed *f, uint32_t name_bytes)
 {
-	return f->head == f->tail || (f->head - f->tail < f->changes_max &&
-				      f->names_head + name_bytes - change_at(f, f->tail)->name_at <=
-					      (uint64_t)f->changes_max * NAME_BYTES_PER_CHANGE);
+	if (f->head == f->tail)
+		return true;
+
+	const uint64_t used_name_bytes = f->names_head - change_at(f, f->tail)->name_at;
+
+	must_dbg(f->head - f->tail <= f->changes_max);
+	return f->head - f->tail < f->changes_max &&
+	       used_name_bytes + name_bytes <= (uint64_t)f->changes_max * NAME_BYTES_PER_CHANGE;
 }
 
 static void append(struct feed *f, struct topic *t, uint16_t name_bytes)
@@ -110,6 +115,14 @@ bool feed_is_lagging(const struct feed *f, const struct topic *t, uint64_t curso
 		       f->changes_max * NAME_BYTES_PER_CHANGE / 4;
 }
 
+/* A client supplies its cursor, which may be outdated or belong to another topic. */
+static bool is_valid_cursor(const struct feed *f, const struct topic *t, uint64_t cursor)
+{
+	if (cursor < t->oldest || cursor > t->last)
+		return false;
+	return cursor == t->oldest || change_at(f, cursor)->topic == t;
+}
+
 uint16_t feed_read(struct feed *f, struct topic *t, uint64_t *cursor, uint8_t *value,
 		   uint32_t bytes_max)
 {
@@ -120,8 +133,7 @@ uint16_t feed_read(struct feed *f, struct topic *t, uint64_t *cursor, uint8_t *v
 		t->start = t->last;
 	}
 	value[0] = 0;
-	if (*cursor < t->oldest || *cursor > t->last ||
-	    (*cursor != t->oldest && change_at(f, *cursor)->topic != t)) {
+	if (!is_valid_cursor(f, t, *cursor)) {
 		value[0] = CHANGES_GAP;
 		*cursor = t->last;
 	}
@@ -129,6 +141,9 @@ uint16_t feed_read(struct feed *f, struct topic *t, uint64_t *cursor, uint8_t *v
 		uint64_t next = next_change(f, t, *cursor);
 		const struct change *c = change_at(f, next);
 
+		/* A valid cursor leads only to later changes of its topic, so none is missed. */
+		must_dbg(next > *cursor);
+		must_dbg(c->topic == t);
 		if (bytes != 1 && bytes + 2u + c->name_bytes > bytes_max) {
 			value[0] = CHANGES_MORE;
 			break;
@@ -182,7 +197,8 @@ void feed_remove(struct feed *f, struct topic *t)
 	f->topic_count--;
 	if (t->kind & CHANGES_ALL)
 		f->all[t->shard] = NULL;
-	f->key_topics -= t->kind == CHANGES_KEY;
+	if (t->kind == CHANGES_KEY)
+		f->key_topics--;
 	if (t->kind == 0 && --f->length_topics[t->name_bytes] == 0) {
 		uint32_t i = 0;
 
@@ -213,15 +229,21 @@ static bool has_larger_share(const struct feed *f, struct feed_owner a, struct f
 	return f->client_topics[a.client] > 2 * f->client_topics[b.client] + 1;
 }
 
+/* A backup's topic is never evicted, and neither is one with many requests to answer first. */
+static bool is_evictable(const struct topic *t)
+{
+	return !(t->kind & CHANGES_LOCKS) && t->holds <= FEED_HOLDS_MAX;
+}
+
 struct topic *feed_victim(struct feed *f, const struct client_addr *from)
 {
 	struct feed_owner owner = owner_of(from);
 
 	for (uint32_t i = 0; i < VICTIM_SAMPLES; i++) {
 		struct topic *t = &f->topics[(f->hand += VICTIM_STRIDE) & (f->capacity - 1)];
+		const bool is_used = t < f->topics + f->topics_end && t->start != 0;
 
-		if (t < f->topics + f->topics_end && t->start != 0 && !(t->kind & CHANGES_LOCKS) &&
-		    t->holds <= FEED_HOLDS_MAX && has_larger_share(f, t->owner, owner))
+		if (is_used && is_evictable(t) && has_larger_share(f, t->owner, owner))
 			return t;
 	}
 	return NULL;
@@ -250,7 +272,8 @@ static struct topic *create(struct feed *f, const struct topic *fields)
 	f->topic_count++;
 	if (t->kind & CHANGES_ALL)
 		f->all[t->shard] = t;
-	f->key_topics += t->kind == CHANGES_KEY;
+	if (t->kind == CHANGES_KEY)
+		f->key_topics++;
 	if (t->kind == 0 && f->length_topics[t->name_bytes]++ == 0)
 		f->lengths[f->length_count++] = t->name_bytes;
 	return t;
@@ -289,9 +312,11 @@ static bool is_unread(const struct feed *f, const struct topic *t, uint64_t numb
 		      const struct entry *e)
 {
 	const struct change *c = change_at(f, number);
+	const bool is_pending = number >= f->tail && number > max_u64(t->served, t->oldest);
 
-	return number >= f->tail && number > max_u64(t->served, t->oldest) && c->topic == t &&
-	       c->name_bytes == e->key_bytes && memcmp(name_of(f, c), e->blob, e->key_bytes) == 0;
+	if (!is_pending || c->topic != t)
+		return false;
+	return c->name_bytes == e->key_bytes && memcmp(name_of(f, c), e->blob, e->key_bytes) == 0;
 }
 
 static void note_name(struct feed *f, struct topic *t, const struct entry *e)

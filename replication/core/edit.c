@@ -41,6 +41,23 @@ static struct edit decode(const uint8_t *in, uint32_t bytes, uint8_t flags)
 	};
 }
 
+static bool has_known_codes(const struct edit *e)
+{
+	return e->guard < EDIT_GUARD_COUNT && e->change < EDIT_CHANGE_COUNT &&
+	       e->timing < EDIT_TIMING_COUNT;
+}
+
+/* Only a relative expiry time is measured by a node's clock. */
+static bool has_valid_deadline(const struct edit *e)
+{
+	const struct deadline *d = &e->deadline;
+	const bool has_valid_times = d->began_ms <= d->due_ms && d->due_ms <= DEADLINE_MS_MAX;
+
+	if (!has_valid_times || writer_node(d->clock) >= NODES_MAX)
+		return false;
+	return d->clock == 0 || edit_is_relative(e);
+}
+
 bool edit_ok(const struct wire_message *m)
 {
 	struct edit e;
@@ -52,12 +69,9 @@ bool edit_ok(const struct wire_message *m)
 	if (m->value_bytes < EDIT_HEAD_BYTES || edit_written_at(m) > m->value_bytes)
 		return false;
 	e = decode(m->value, m->value_bytes, m->flags);
-	if (e.guard >= EDIT_GUARD_COUNT || e.change >= EDIT_CHANGE_COUNT ||
-	    e.timing >= EDIT_TIMING_COUNT || edit_shrinks(&e) != (m->type == WIRE_EDIT_DEL))
+	if (!has_known_codes(&e) || !has_valid_deadline(&e))
 		return false;
-	if (e.deadline.due_ms > DEADLINE_MS_MAX || e.deadline.began_ms > e.deadline.due_ms ||
-	    writer_node(e.deadline.clock) >= NODES_MAX ||
-	    (e.deadline.clock != 0 && !edit_is_relative(&e)))
+	if (edit_shrinks(&e) != (m->type == WIRE_EDIT_DEL))
 		return false;
 	if (e.change == EDIT_SPLICE && e.number < EDIT_AT_END)
 		return false;
@@ -170,11 +184,15 @@ static struct value copy(struct value v, struct edit_result *r)
 	return v;
 }
 
+static bool parse_number(struct value v, int64_t *ret_number)
+{
+	return v.flags == 0 && !value_is_long(v) && number_parse(v.data, v.bytes, ret_number);
+}
+
 /* In add and splice, `old` comes from value_plain. Its data is NULL if the key does not exist. */
 static enum status add(const struct edit *edit, struct value old, struct edit_result *r)
 {
-	if (old.data && (old.flags != 0 || value_is_long(old) ||
-			 !number_parse(old.data, old.bytes, &r->number)))
+	if (old.data && !parse_number(old, &r->number))
 		return STATUS_NOT_A_NUMBER;
 	if (__builtin_add_overflow(r->number, edit->number, &r->number))
 		return STATUS_OVERFLOW;
@@ -202,16 +220,17 @@ static enum status splice(const struct edit *edit, struct value old, struct edit
 /* Sets the expiry time of r->value. `old` is the key's current expiry time, or NULL. */
 static void give_deadline(const struct edit *edit, struct deadline *old, struct edit_result *r)
 {
+	const bool always_sets = edit->timing == EDIT_IN || edit->timing == EDIT_AT;
 	const struct deadline *deadline = old;
 
 	if (edit->timing == EDIT_CLEAR)
 		deadline = NULL;
 	else if (edit->timing == EDIT_LATER && old)
 		old->due_ms = expiry_later(old->due_ms, edit->deadline.due_ms);
-	else if (edit->timing == EDIT_IN || edit->timing == EDIT_AT ||
-		 (edit->timing == EDIT_FIRST && !old))
+	else if (always_sets || (edit->timing == EDIT_FIRST && !old))
 		deadline = &edit->deadline;
-	r->is_derived |= old && deadline == old;
+	if (old && deadline == old)
+		r->is_derived = true;
 	r->value = value_with(r->value, deadline, r->room);
 }
 

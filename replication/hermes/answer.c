@@ -32,6 +32,9 @@ inline void answer_committed(struct replica *r, struct actions *a, const struct 
 	const uint8_t *number = op->counts ? (const uint8_t *)&op->result : NULL;
 	struct action *reply = replica_add(a, ACTION_REPLY);
 
+	must_dbg(op_is_update(op));
+	/* Every replica has logged the update under this timestamp. A transaction may have none. */
+	must_dbg(op->tried.version != 0 || op->type == WIRE_TXN);
 	record_outcome(r, op, STATUS_OK, op->tried, number, false);
 	reply->lease = false;
 	reply->session = op->session;
@@ -56,10 +59,10 @@ void answer_op(struct replica *r, struct actions *a, const struct op *op,
 	if (op_is_update(op))
 		record_outcome(r, op, (enum status)result->status, result->ts,
 			       number ? result->value : NULL, lease);
-	if (result->status != STATUS_OK) {
-		r->counters.busy += result->status == STATUS_BUSY && result->ts.version == 0;
-		r->counters.no_space += result->status == STATUS_NO_SPACE;
-	}
+	if (result->status == STATUS_BUSY && result->ts.version == 0)
+		r->counters.busy++; /* with a version, it reports a lock or a pause instead */
+	else if (result->status == STATUS_NO_SPACE)
+		r->counters.no_space++;
 	replica_reply(a, op->session, &op->client, result)->lease = lease;
 }
 
@@ -79,6 +82,8 @@ void answer_again(struct replica *r, const struct session *s, const struct sessi
 		.id = o->request,
 	};
 
+	/* Only a final outcome is repeated, so that all duplicates get the same response. */
+	must_dbg(o->fate == OUTCOME_DONE);
 	if (o->has_number) {
 		m.value = (const uint8_t *)&o->number;
 		m.value_bytes = 8;

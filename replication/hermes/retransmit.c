@@ -21,6 +21,8 @@ static void send_own(struct replica *r, const struct op *op, uint8_t to, struct 
 	const struct op *last = combine_last(r, op);
 	struct wire_message *m = replica_send(r, a, to, WIRE_INV);
 
+	/* A key's timestamp never decreases, so the update that superseded this one is newer. */
+	must_dbg(op_ts_compare(op->ts, entry_ts(e)) < 0);
 	m->flags = WIRE_OVERTAKEN | (op->type == WIRE_DEL ? WIRE_TOMBSTONE : 0) | last->meta;
 	m->key_bytes = e->key_bytes;
 	m->value_bytes = last->value_bytes;
@@ -36,6 +38,10 @@ static void send_own(struct replica *r, const struct op *op, uint8_t to, struct 
 		combine_send(r, e, a);
 }
 
+/*
+ * Only ACKs from the current epoch count, so an update in flight collects them again. An operation
+ * that waits for another node's update replays it immediately if that node is gone.
+ */
 void hermes_on_epoch(struct replica *r, struct op *op)
 {
 	bool waits = op->target.version == 0;
@@ -55,6 +61,9 @@ void hermes_resend(struct replica *r, struct op *op, struct actions *a)
 	uint8_t missing = hermes_of(r)->write_set & (uint8_t)~op->acks;
 	struct entry *e = op->entry;
 
+	/* A key has one update in flight at this node, which belongs to its first operation. */
+	must_dbg(e->op == op->index);
+	must_dbg(op->target.version != 0);
 	/*
 	 * Queue the local acknowledgement only once. Otherwise every timeout on a slow disk would
 	 * take another slot from other operations.
@@ -62,7 +71,9 @@ void hermes_resend(struct replica *r, struct op *op, struct actions *a)
 	if ((missing & self) && (op->attempts == 0 || e->persist_seq <= r->durable_seq))
 		hermes_count_self(r, e, op);
 	if (missing & ~self) {
-		r->counters.retransmits += op->attempts != 0 || op->window_place != WINDOW_SENT;
+		/* An update that has waited for the window is being sent for the first time. */
+		if (op->attempts != 0 || op->window_place != WINDOW_SENT)
+			r->counters.retransmits++;
 		if (e->state == HERMES_TRANS) {
 			/* Send the newer update first: a peer needs it to accept the older one. */
 			hermes_send_inv(r, e, missing & (uint8_t)~self, hermes_no_op_id(r), a);
@@ -81,9 +92,13 @@ static bool is_in_line(const struct replica *r, const struct op *op)
 {
 	const struct window *w = &hermes_of(r)->window;
 
-	return r->config.queue_ns != 0 && op->attempts != 0 && op_started(op) &&
-	       w->committed_began_ns <= op->began_ns &&
-	       r->now_ns - w->committed_ns < r->config.retransmit_ns / 2;
+	if (r->config.queue_ns == 0 || op->attempts == 0 || !op_started(op))
+		return false;
+
+	const bool has_recent_commit = r->now_ns - w->committed_ns < r->config.retransmit_ns / 2;
+	const bool was_overtaken = w->committed_began_ns > op->began_ns;
+
+	return has_recent_commit && !was_overtaken;
 }
 
 void hermes_on_timer(struct replica *r, struct op *op, struct actions *a)
