@@ -268,10 +268,10 @@ def silent_link(site):
 def partial_setting(site):
     """A node that takes part in the election only for its cluster ports cannot hold the address."""
     site.set("redis.cluster_port=7000")
+    site.lab.ctl("config", "unset", "redis.address", "--node", 0, code=0)
+    site.holder(other_than=0)
     site.settle()
-    old = site.holder()
-    site.lab.ctl("config", "unset", "redis.address", "--node", old, code=0)
-    site.holder(other_than=old)
+    survive(site, client_link)  # node 0 would win this election by its ID
 
     def masters():
         return {entry[2][0] for entry in ask_cluster_port("cluster", "slots")}
