@@ -197,6 +197,27 @@ static void test_failure_changes_nothing(void **state)
 	assert_int_equal(result.items[1].status, CAIRN_NOT_FOUND);
 }
 
+/* A full cluster refuses the first attempt. The timeout may end before the neutral one starts. */
+static void test_overwrite_never_lacks_space(void **state)
+{
+	const struct cairn_txn_op ops[] = { OP(PUT, "a", .value = cairn_text("1")),
+					    OP(PUT, "b", .value = cairn_text("2")) };
+	struct cairn_txn_request request = { .then_ops = ops, .then_count = ARRAY_LEN(ops) };
+	enum cairn_status status;
+
+	(void)state;
+	assert_int_equal(run(&request), CAIRN_OK);
+	settle();
+	rig->is_full = true;
+	do {
+		request.timeout_ns += SECOND_NS / 10000;
+		assert_true(request.timeout_ns < SECOND_NS / 10);
+		status = run(&request);
+		assert_int_not_equal(status, CAIRN_NO_SPACE);
+		settle();
+	} while (status != CAIRN_OK);
+}
+
 static void test_limits_are_checked_before_locking(void **state)
 {
 	static struct cairn_txn_op ops[CAIRN_TXN_KEYS_MAX + 1];
@@ -544,6 +565,7 @@ int main(void)
 		RIG_TEST(test_operations_see_earlier_ones),
 		RIG_TEST(test_comparisons),
 		RIG_TEST(test_failure_changes_nothing),
+		RIG_TEST(test_overwrite_never_lacks_space),
 		RIG_TEST(test_limits_are_checked_before_locking),
 		RIG_TEST(test_abandoned_at_every_step),
 		RIG_TEST(test_resolver_needs_write_lock_and_valid_record),

@@ -3,6 +3,8 @@
 
 #include <stdlib.h>
 
+#include "replication/core/space/reserve.h"
+
 #define STEP_NS 100000ull
 #define SLOW_NS (20 * STEP_NS)
 
@@ -181,12 +183,23 @@ static void accept_session(struct txn_rig *r, uint32_t client, uint64_t id)
 				      .value_bytes = sizeof(opened) });
 }
 
+static bool may_add_data(const struct wire_message *m)
+{
+	const struct edit edit = edit_of(m);
+	const bool is_txn_step = edit_locks(&edit) || edit.change == EDIT_RECORD;
+
+	return is_txn_step && edit.deadline.due_ms != RESERVE_NEUTRAL_MARK;
+}
+
 static void accept_update(struct txn_rig *r, uint32_t client, const struct wire_message *m)
 {
 	struct wire_message reply = { .type = WIRE_RESULT, .id = m->id, .status = STATUS_UNKNOWN };
 
 	r->newest_update[client] = m->id;
-	if (rng_chance(&r->rng, r->refuse_ppm)) {
+	if (r->is_full && may_add_data(m)) {
+		reply.status = STATUS_NO_SPACE;
+		post(r, client, &reply);
+	} else if (rng_chance(&r->rng, r->refuse_ppm)) {
 		reply.status = (uint8_t)RNG_PICK(&r->rng, STATUS_NO_SPACE, STATUS_EVICTED);
 		post(r, client, &reply);
 	} else if (rng_chance(&r->rng, r->unknown_ppm)) {
