@@ -262,6 +262,13 @@ void sim_damage_set_aside(struct sim *s, uint8_t node, uint16_t log)
 	release_promises(s, node);
 }
 
+void sim_damage_takes_effect(struct sim *s, uint8_t node)
+{
+	sim_image_read_all(s);
+	sim_quorum_note_damage(s, node);
+	s->late_damage |= !survives_loss(s, node);
+}
+
 int sim_damage_on_recovery(struct sim *s, uint8_t node, uint16_t log, int rc)
 {
 	struct sim_node *n = &s->node[node];
@@ -276,9 +283,7 @@ int sim_damage_on_recovery(struct sim *s, uint8_t node, uint16_t log, int rc)
 		return rc;
 	sim_trace(s, "the end of log %u of node %u is unreadable", log, node);
 	/* A bad block in free space destroys nothing until the end of the log has come near it. */
-	sim_image_read_all(s);
-	sim_quorum_note_damage(s, node);
-	s->late_damage |= !survives_loss(s, node);
+	sim_damage_takes_effect(s, node);
 	n->told = true;
 	return -ERESTART;
 }

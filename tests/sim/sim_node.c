@@ -524,7 +524,7 @@ static void refuse(struct sim *s, uint8_t node, int rc)
 	for (uint16_t i = 0; i < sim_workers(s, node); i++)
 		sim_disk_crash(n->worker[i].disk);
 	if (s->plan.service.on)
-		sim_quorum_note_damage(s, node);
+		sim_damage_takes_effect(s, node);
 	reformat(s, node, is_careless(s, node));
 	sim_trace(s, "node %u gets another disk%s", node,
 		  n->careless ? ", formatted to found" : "");

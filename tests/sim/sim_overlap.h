@@ -115,4 +115,10 @@ void sim_damage_set_aside(struct sim *s, uint8_t node, uint16_t log);
  */
 int sim_damage_on_recovery(struct sim *s, uint8_t node, uint16_t log, int rc);
 
+/*
+ * Call when earlier damage costs a node its log. Another disk may have been lost meanwhile, so the
+ * two together can leave no quorum. The operator's remedy must then restore the service.
+ */
+void sim_damage_takes_effect(struct sim *s, uint8_t node);
+
 #endif
