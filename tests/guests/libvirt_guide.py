@@ -43,7 +43,7 @@ def commands(word):
 
 
 def isolate_libvirt():
-    """In this mount namespace, libvirt sees neither this machine's state nor its KVM."""
+    """In this mount namespace, libvirt sees neither this machine's state nor its devices."""
     for directory in "/etc", "/var/lib", "/var/log", "/var/cache":
         layer = tempfile.mkdtemp(dir=".")
         os.mkdir(f"{layer}/upper")
@@ -55,8 +55,9 @@ def isolate_libvirt():
     for directory in "/etc/libvirt", "/var/lib/libvirt", "/var/log/libvirt":
         os.makedirs(directory, exist_ok=True)
         run("mount", "--bind", tempfile.mkdtemp(dir="."), directory)
-    if os.path.exists("/dev/kvm"):
-        run("mount", "--bind", "/dev/null", "/dev/kvm")
+    shell("mkdir dev; mount -t tmpfs tmpfs dev; mkdir dev/net dev/pts; ln -s /proc/self/fd dev/fd; "
+          "cp -a /dev/null /dev/zero /dev/random /dev/urandom dev; cp -a /dev/net/tun dev/net; "
+          "mount --rbind dev /dev")
     os.mkdir("/var/lib/libvirt/images")
     Path("/etc/libvirt/qemu.conf").write_text(QEMU_CONF)
     Path("/etc/libvirt/libvirtd.conf").write_text('auth_unix_rw = "none"\nauth_unix_ro = "none"\n')
@@ -95,7 +96,7 @@ def guide(build, images):
         shows("db1 +disks encrypted.*In use from the NoCloud drive: hostname network operators")
         expect(await_status()["encryption"] == "on", "the disk is encrypted")
         note("passed: virt-install starts an encrypted appliance with its key and address")
-        shell(commands("blockresize"))
+        shell(commands("blockresize").rstrip() + " --force")  # the machine has no node
         shows("enlarging the data partition.*then Enter")
         expect(await_status()["encryption"] == "on", "the enlarged disk opens")
         note("passed: after virsh blockresize and a restart, the data partition has grown")
@@ -106,7 +107,16 @@ def guide(build, images):
         subprocess.run(["virsh", "-q", "destroy", "db1"], check=False)
 
 
+def reap_orphans():
+    """This process is init in its namespace. libvirt waits until its daemons have been reaped."""
+    if child := os.fork():
+        while (ended := os.wait())[0] != child:
+            pass
+        sys.exit(ended[1] != 0)
+
+
 def libvirt(build, images):
+    reap_orphans()
     with tempfile.TemporaryDirectory(ignore_cleanup_errors=True) as directory:
         os.chdir(directory)
         guide(build, images)
