@@ -639,7 +639,7 @@ static void overhear_state(struct membership *m, const struct membership_event *
 		consent(m, ev->from);
 		m->self.voter_asks[ev->from] = true;
 	}
-	if (s->revision <= m->agreed.revision)
+	if (!membership_is_newer(m, s))
 		return;
 	if (membership_is_settled(self) && self->disk_id != m->config.disk_id &&
 	    split_brain_is_successor(m, s))

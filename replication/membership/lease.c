@@ -510,7 +510,7 @@ void lease_on_grant(struct membership *m, const struct membership_event *ev,
 	watch_measure(m, ev->from, g.sent_ns);
 	if ((g.flags & GRANT_LOW) && g.floor >= m->config.incarnation)
 		membership_restart_to_rejoin(m, g.floor, a);
-	if ((g.flags & GRANT_STATE) && g.state.revision > m->agreed.revision)
+	if ((g.flags & GRANT_STATE) && membership_is_newer(m, &g.state))
 		membership_adopt(m, &g.state, a);
 	m->current |= (g.flags & GRANT_LEADS) != 0;
 	if (ev->from == raft_leader(m->raft))

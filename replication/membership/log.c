@@ -19,7 +19,9 @@ static void apply(struct membership *m, uint64_t index, struct membership_action
 	raft_entry(m->raft, index, &e);
 	m->applied = index;
 	if (e.kind == RAFT_ENTRY_DATA && index > m->agreed.revision) {
-		took = membership_entry_state(&e, &m->agreed, &s) && membership_adopt(m, &s, a);
+		took = membership_entry_state(&e, &m->agreed, &s);
+		if (took)
+			membership_adopt(m, &s, a);
 		m->counters.proposals_lost += !took;
 	}
 	if (index == m->proposed)

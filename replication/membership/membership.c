@@ -240,16 +240,19 @@ static void see_evictions(struct membership *m, const struct membership_state *n
 	}
 }
 
-bool membership_adopt(struct membership *m, const struct membership_state *s,
-		      struct membership_actions *a)
+bool membership_is_newer(const struct membership *m, const struct membership_state *s)
 {
-	must(s->revision > m->agreed.revision);
 	/*
 	 * Epochs only grow within one history. A later revision with an earlier epoch comes from a
 	 * history that the cluster has left, because a disk lost entries that it had acknowledged.
 	 */
-	if (s->epoch < m->view.epoch)
-		return false;
+	return s->revision > m->agreed.revision && s->epoch >= m->view.epoch;
+}
+
+void membership_adopt(struct membership *m, const struct membership_state *s,
+		      struct membership_actions *a)
+{
+	must(s->revision > m->agreed.revision);
 	if (m->agreed.members != 0 && s->version > m->agreed.version)
 		membership_note(m, NOTE_VERSION, m->config.node, s->version);
 	see_evictions(m, s);
@@ -267,7 +270,6 @@ bool membership_adopt(struct membership *m, const struct membership_state *s,
 	lease_update(m, a);
 	if (retired(m) && m->started)
 		membership_restart_to_rejoin(m, m->config.incarnation, a);
-	return true;
 }
 
 /* ---- the door -------------------------------------------------------------------------------- */

@@ -295,8 +295,10 @@ struct membership_action *membership_act(struct membership_actions *a,
 struct raft_message *membership_send(struct membership_actions *a, uint8_t to, uint8_t type,
 				     const uint8_t *payload, uint32_t bytes);
 void membership_note(struct membership *m, enum membership_note note, uint8_t node, uint64_t value);
-/* Adopts an agreed state and installs its view. Returns false if it is from another history. */
-bool membership_adopt(struct membership *m, const struct membership_state *s,
+/* Returns whether a state that a peer shows, outside the Raft log, follows the agreed one. */
+bool membership_is_newer(const struct membership *m, const struct membership_state *s);
+/* membership_adopt: this state is agreed on; installs what follows from it. */
+void membership_adopt(struct membership *m, const struct membership_state *s,
 		      struct membership_actions *a);
 bool membership_leads(const struct membership *m);
 void membership_want_restart(struct membership *m, uint32_t floor, struct membership_actions *a);
