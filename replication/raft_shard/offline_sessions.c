@@ -63,30 +63,38 @@ static bool decode_request(const struct raft_entry *entry, struct command *ret_c
 }
 
 /*
- * The record that created the client's session may be lost. A substitute in a free slot still
- * detects retries of its later requests. Any record of the real session replaces it.
+ * The record that created the client's session may be lost. A substitute still detects retries of
+ * its later requests, and any record of the real session replaces it. If the table is full, the
+ * node must have evicted a session for this client, so the substitute does the same.
  */
-static void substitute_session(struct session_table *t, uint64_t client)
+static void substitute_session(struct offline_sessions *os, uint64_t client)
 {
-	const uint32_t slot = verdict_next_slot(t);
+	const uint32_t slot = verdict_next_slot(&os->table);
+	const struct session *victim = &os->table.list[slot];
 
-	if (t->list[slot].client == 0)
-		(void)session_put(t, slot, client);
+	if (victim->client != 0) {
+		os->dropped = max_u64(os->dropped, victim->used_ns);
+		os->table.complete = false;
+	}
+	(void)session_put(&os->table, slot, client);
 }
 
 void offline_sessions_redo(struct offline_sessions *os, const struct raft_entry *entry,
 			   const struct raft_entry *effects)
 {
-	struct effects_replay replay;
+	struct effects_replay replay, again;
 	struct command c;
 	int64_t number;
 
 	if (!decode_request(entry, &c) || !effects_replay_begin(&replay, effects))
 		return;
-	if (!session_of(&os->table, c.request_id.client) &&
-	    effects_lookup(effects, entry->index, &number) != OFFLINE_SKIPPED)
-		substitute_session(&os->table, c.request_id.client);
+	again = replay;
 	(void)effects_replay_sessions(&replay, &os->table, &os->dropped, &c, entry->index);
+	if (session_of(&os->table, c.request_id.client) ||
+	    effects_lookup(effects, entry->index, &number) == OFFLINE_SKIPPED)
+		return;
+	substitute_session(os, c.request_id.client);
+	(void)effects_replay_sessions(&again, &os->table, &os->dropped, &c, entry->index);
 }
 
 /*

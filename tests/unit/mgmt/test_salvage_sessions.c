@@ -5,6 +5,7 @@
  */
 #include "tests/unit/mgmt/salvage_rig.h"
 
+#include "replication/raft_shard/offline_sessions.h"
 #include "replication/raft_shard/raft_shard_priv.h"
 
 #define TAIL_MAX     24u /* requests that are appended together */
@@ -173,11 +174,46 @@ static void random_requests_get_the_same_verdicts(void **state)
 	assert_in_range(executed, total / 5, total * 4 / 5);
 }
 
+/* Returns the client's first request as the entry at `index`. It is valid until the next call. */
+static const struct raft_entry *first_request(uint64_t client, uint64_t index)
+{
+	static uint8_t data[RAFT_ENTRY_BYTES_MAX];
+	static struct raft_entry entry;
+	const struct command c = { .type = WIRE_DEL,
+				   .request_id = { client, 1 },
+				   .key = (const uint8_t *)COUNTER,
+				   .key_bytes = sizeof(COUNTER) - 1 };
+
+	entry = (struct raft_entry) { .kind = RAFT_ENTRY_DATA, .index = index, .data = data };
+	entry.bytes = (uint16_t)shard_apply_encode(data, &c);
+	return &entry;
+}
+
+/* A gap hides the creation of the third client's session, which evicted that of the first. */
+static void retry_is_skipped_after_a_gap_with_a_full_table(void **state)
+{
+	void *memory = aligned_alloc(64, round_up(offline_sessions_size(2, 8), 64));
+	struct offline_sessions *os = offline_sessions_init(memory, 2, 8);
+	uint8_t no_exceptions[8];
+	const struct raft_entry effects = { .index = 10, .data = no_exceptions, .bytes = 8 };
+
+	(void)state;
+	store_u64(no_exceptions, effects.index);
+	assert_true(offline_sessions_admit(os, first_request(FIRST_CLIENT, 1)));
+	assert_true(offline_sessions_admit(os, first_request(FIRST_CLIENT + 1, 2)));
+	offline_sessions_redo(os, first_request(FIRST_CLIENT + 2, 10), &effects);
+	for (uint32_t i = 0; i < 3; i++)
+		assert_false(
+			offline_sessions_admit(os, first_request(FIRST_CLIENT + 2 - i, 11 + i)));
+	free(memory);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(request_from_before_recovery_is_skipped),
 		cmocka_unit_test(random_requests_get_the_same_verdicts),
+		cmocka_unit_test(retry_is_skipped_after_a_gap_with_a_full_table),
 	};
 
 	create_images();
