@@ -13,6 +13,9 @@ import re
 import stat
 import sys
 
+sys.dont_write_bytecode = True
+import tidy_names  # noqa: E402
+
 TOP = {"meson.build", "dataplane", "replication", "storage", "mgmt", "tests", "perf", "docs",
        "README.md", "LICENSE", "quickstart", "meson_options.txt"}
 LINE = ["replication", "storage", "dataplane", "mgmt"]  # include direction: only to the left
@@ -541,6 +544,7 @@ def check_file(t, path):
         t.error(path, 1, "script is not executable")
     if suffix in (".c", ".h", ".cc"):
         check_c(t, path, text, lines)
+        tidy_names.check(t, path, lines)
     if suffix == ".md":
         check_links(t, path, text)
         check_indexed(t, path)

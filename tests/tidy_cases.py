@@ -19,6 +19,7 @@ def body(text):
 
 # (path, content, part of the message that must appear)
 CASES = [
+    ("mgmt/x.c", body('\treturn fail("CAIRN-0401");\n'), "bare error ID CAIRN-0401"),
     ("replication/x.c", C + "#include <stdio.h>\n", "may not include <stdio.h>"),
     ("replication/x.c", C + '#include "storage/wal.h"\n', "replication may not include storage"),
     ("storage/x.c", C + '#include "dataplane/port/frame.h"\n', "storage may not include dataplane"),

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""Generate problem_id.h and docs/reference/error-codes.md from errors.ini, and check that the table
-lists every error ID that the product's sources use."""
+"""Generate problem_id.h, error_id.h and docs/reference/error-codes.md from errors.ini, and check
+that the table lists every error ID that the product's sources use."""
 import argparse
 import configparser
 import json
@@ -12,7 +12,8 @@ from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
 TABLE = "mgmt/common/errors.ini"
-HEADER = "mgmt/common/problem_id.h"
+PROBLEM_HEADER = "mgmt/common/problem_id.h"
+ERROR_HEADER = "mgmt/common/error_id.h"
 PAGE = "docs/reference/error-codes.md"
 NOTICE = f"Generated from {TABLE}. To update it, run mgmt/common/errors.py."
 SOURCES = ("replication", "storage", "dataplane", "mgmt", "perf")
@@ -25,25 +26,35 @@ def read_table(root: Path) -> Table:
     parser.read_string((root / TABLE).read_text(encoding="utf-8"), TABLE)
     table = {code: {key: value.replace("\n", " ") for key, value in parser[code].items()}
              for code in sorted(parser.sections())}
+    owners: dict[str, str] = {}
     for code, entry in table.items():
-        if (not re.fullmatch(ID, code) or not all(entry.values())
-                or set(entry) - {"group"} not in ({"meaning"}, {"meaning", "name", "fix"})):
-            sys.exit(f"{TABLE}: [{code}] needs the form CAIRN-NNNN, a meaning, and either both "
-                     "name and fix or neither")
+        has_keys = set(entry) - {"group", "fix"} == {"name", "meaning"}
+        if not re.fullmatch(ID, code) or not has_keys or not all(entry.values()):
+            sys.exit(f"{TABLE}: [{code}] needs the form CAIRN-NNNN, a name and a meaning")
+        if owners.setdefault(entry["name"], code) != code:
+            sys.exit(f"{TABLE}: [{code}] has the name of [{owners[entry['name']]}]; choose another")
     return table
 
 
-def header(table: Table) -> str:
-    names = [f"\tPROBLEM_{e['name']} = {int(code[-4:])}," for code, e in table.items()
-             if "name" in e]
-    guard = "CAIRN_MGMT_COMMON_PROBLEM_ID_H"
+def header(path: str, lines: list[str]) -> str:
+    guard = "CAIRN_" + re.sub(r"\W", "_", path).upper()
     return "\n".join(["/* SPDX-License-Identifier: Apache-2.0 */", f"/* {NOTICE} */",
-                      f"#ifndef {guard}", f"#define {guard}", "", "enum problem_id {",
-                      "\tPROBLEM_NONE = 0,", *names, "};", "", "#endif", ""])
+                      f"#ifndef {guard}", f"#define {guard}", "", *lines, "", "#endif", ""])
+
+
+def problem_header(table: Table) -> str:
+    names = [f"\tPROBLEM_{e['name']} = {int(code[-4:])}," for code, e in table.items()
+             if "fix" in e]
+    return header(PROBLEM_HEADER, ["enum problem_id {", "\tPROBLEM_NONE = 0,", *names, "};"])
+
+
+def error_header(table: Table) -> str:
+    names = [f'#define ERROR_{e["name"]} "{code}"' for code, e in table.items()]
+    return header(ERROR_HEADER, ["/* clang-format off */", *names, "/* clang-format on */"])
 
 
 def source(table: Table) -> str:
-    fixes = {e["name"]: json.dumps(e["fix"]) for e in table.values() if "name" in e}
+    fixes = {e["name"]: json.dumps(e["fix"]) for e in table.values() if "fix" in e}
     return "\n".join([
         '#include "mgmt/common/problem.h"',
         *(f'_Static_assert(sizeof({fix}) <= PROBLEM_CURE_BYTES, "the fix for {name} is too long");'
@@ -59,9 +70,11 @@ def page(table: Table, text: str) -> str:
     for code, entry in table.items():
         groups.setdefault(entry.get("group", f"{code[-4:-2]}xx"), {})[code] = entry
     for group, entries in groups.items():
+        # Programs print only the names of problems, so the page omits the others.
         rows = [["ID", "Name", "Meaning and fix"], ["---"] * 3,
-                *([code, e.get("name", ""), e["meaning"]] for code, e in entries.items())]
-        step = 1 if any("name" in e for e in entries.values()) else 2
+                *([code, e["name"] if "fix" in e else "", e["meaning"]]
+                  for code, e in entries.items())]
+        step = 1 if any("fix" in e for e in entries.values()) else 2
         lines = "".join(f"| {' | '.join(row[::step])} |\n" for row in rows)
         before, marker, after = text.partition(f"<!-- generated: {group} -->\n")
         if not marker:
@@ -74,7 +87,7 @@ def used_ids(root: Path) -> dict[str, Path]:
     paths = [Path(directory, name) for top in SOURCES
              for directory, _, names in os.walk(root / top) for name in names]
     return {code: path.relative_to(root) for path in paths
-            if path != root / TABLE and not path.is_symlink()
+            if path not in (root / TABLE, root / ERROR_HEADER) and not path.is_symlink()
             for code in re.findall(ID, path.read_text(encoding="latin-1"))}
 
 
@@ -90,8 +103,11 @@ def main() -> None:
         return
     used = used_ids(args.root)
     errors = [f"{path}: add {code} to {TABLE}" for code, path in used.items() if code not in table]
-    old = {name: (args.root / name).read_text(encoding="utf-8") for name in (HEADER, PAGE)}
-    for name, text in (HEADER, header(table)), (PAGE, page(table, old[PAGE])):
+    old = {name: (args.root / name).read_text(encoding="utf-8")
+           for name in (PROBLEM_HEADER, ERROR_HEADER, PAGE)}
+    new = {PROBLEM_HEADER: problem_header(table), ERROR_HEADER: error_header(table),
+           PAGE: page(table, old[PAGE])}
+    for name, text in new.items():
         if text != old[name] and args.check:
             errors.append(f"{name} is out of date; edit {TABLE} and run mgmt/common/errors.py")
         elif text != old[name]:

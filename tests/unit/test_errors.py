@@ -24,7 +24,7 @@ class Errors(unittest.TestCase):
     def copy_with(self, name, addition):
         root = Path(tempfile.mkdtemp())
         self.addCleanup(shutil.rmtree, root)
-        for path in TABLE, PAGE, "mgmt/common/problem_id.h":
+        for path in TABLE, PAGE, "mgmt/common/problem_id.h", "mgmt/common/error_id.h":
             (root / path).parent.mkdir(parents=True, exist_ok=True)
             shutil.copy(ROOT / path, root / path)
         with open(root / name, "a", encoding="utf-8") as f:
@@ -55,15 +55,19 @@ class Errors(unittest.TestCase):
         for name, addition, message in (
                 ("mgmt/script", "echo CAIRN-9999", "mgmt/script: add CAIRN-9999"),
                 (TABLE, "[CAIRN-0001]\nmeaning = Twice.", "already exists"),
-                (TABLE, "[CAIRN-9999]\nmeaning = New.", "no group 99xx"),
-                (TABLE, "[CAIRN-9999]\nmeaning = New.\nname = NEW", "both name and fix")):
+                (TABLE, "[CAIRN-9999]\nname = NEW\nmeaning = New.", "no group 99xx"),
+                (TABLE, "[CAIRN-9999]\nmeaning = New.", "a name and a meaning"),
+                (TABLE, "[CAIRN-9999]\nname = NO_QUORUM\nmeaning = New.", "has the name of")):
             self.assertRegex(run(self.copy_with(name, addition), "--check"), "^1 .*" + message)
 
     def test_a_new_id_reaches_the_page(self):
-        root = self.copy_with(TABLE, "[CAIRN-9999]\ngroup = 04xx\nmeaning = 100%\n  new.")
+        root = self.copy_with(TABLE, "[CAIRN-9999]\nname = NEW\ngroup = 04xx\n"
+                                     "meaning = 100%\n  new.")
         self.assertRegex(run(root, "--check"), "^1 .*out of date")
         self.assertEqual(run(root), "0")
         self.assertIn(b"| CAIRN-9999 | 100% new. |", (root / PAGE).read_bytes())
+        self.assertIn('#define ERROR_NEW "CAIRN-9999"',
+                      (root / "mgmt/common/error_id.h").read_text())
 
 
 if __name__ == "__main__":
