@@ -9,6 +9,7 @@
 
 #include "mgmt/cli/output.h"
 #include "mgmt/cli/pool.h"
+#include "mgmt/common/error_id.h"
 
 #define ROOT	 "docs/"
 #define CONTENTS "README.md"
@@ -48,7 +49,7 @@ int manual_show(const char *page)
 
 	if (!pool_read_file(pool_text("%s" CONTENTS, directory)))
 		return output_fail(
-			CTL_EXIT_NOT_FOUND, "CAIRN-0707",
+			CTL_EXIT_NOT_FOUND, ERROR_PAGE_NOT_FOUND,
 			"install the package cairn-tools, or read the page in the source tree",
 			"the manual is not installed in %s", directory);
 	/* A restricted SSH key may run this command, so it must not leave the directory. */
@@ -56,7 +57,7 @@ int manual_show(const char *page)
 		strstr(path, "..") ? NULL : pool_read_file(pool_text("%s%s", directory, path));
 
 	if (!text || !text[0])
-		return output_fail(CTL_EXIT_NOT_FOUND, "CAIRN-0707",
+		return output_fail(CTL_EXIT_NOT_FOUND, ERROR_PAGE_NOT_FOUND,
 				   "list the pages with: cairnctl help docs",
 				   "the manual has no page '%s'", page);
 	fputs(text, stdout);

@@ -14,6 +14,7 @@
 #include "mgmt/cairnctl/hosted/connect.h"
 #include "mgmt/cli/ask.h"
 #include "mgmt/cli/user.h"
+#include "mgmt/common/error_id.h"
 #include "mgmt/kv/kv_print.h"
 #include "mgmt/os/saved_text.h"
 
@@ -70,7 +71,7 @@ static int find_gateway(const struct ctl_call *call, FILE **ret_stream)
 		return ask_fail_silent(call);
 	*ret_stream = fd >= 0 ? fdopen(fd, "r+") : NULL;
 	return fd >= 0 ? CTL_EXIT_OK
-		       : output_fail(CTL_EXIT_UNREACHABLE, "CAIRN-0440",
+		       : output_fail(CTL_EXIT_UNREACHABLE, ERROR_NO_GATEWAY,
 				     "set [redis] listen and run 'systemctl reload cairn'; if it "
 				     "is already set, check cairnctl health",
 				     "no Redis gateway is running on this machine");
@@ -134,13 +135,13 @@ static int fail_reply(const char *line)
 
 	for (size_t i = 0; line && i < sizeof(kinds) / sizeof(kinds[0]); i++)
 		if (strncmp(line, kinds[i].kind, strlen(kinds[i].kind)) == 0)
-			return output_fail(kinds[i].code, "CAIRN-0441",
+			return output_fail(kinds[i].code, ERROR_REDIS_REPLY,
 					   strstr(line, "use a hosted database")
 						   ? "pass --hosted NAME, after cairnctl hosted "
 						     "create if there is none"
 						   : NULL,
 					   "%.*s", (int)strcspn(line + 1, "\r\n"), line + 1);
-	return output_fail(CTL_EXIT_UNKNOWN, "CAIRN-0442",
+	return output_fail(CTL_EXIT_UNKNOWN, ERROR_REDIS_NO_RESPONSE,
 			   "check cairnctl health, and verify the result before retrying",
 			   "the server did not respond; the command may have been executed");
 }
@@ -194,18 +195,18 @@ static int read_password(const struct ctl_call *call, char password[PASSWORD_LIN
 	    (call->argument_count < 3 || strcasecmp(call->argument[0], "acl") != 0 ||
 	     strcasecmp(call->argument[1], "setuser") != 0))
 		return output_fail(
-			CTL_EXIT_USAGE, "CAIRN-0451", "omit the option",
+			CTL_EXIT_USAGE, ERROR_REDIS_USAGE, "omit the option",
 			"--password-file applies only to 'acl setuser NAME' and --hosted");
 	bytes = read_line(path, password, PASSWORD_LINE_BYTES);
 	if (bytes < 0)
-		return output_fail(CTL_EXIT_FAILED, "CAIRN-0451",
+		return output_fail(CTL_EXIT_FAILED, ERROR_REDIS_USAGE,
 				   "specify a readable file, or - for standard input",
 				   "--password-file '%s': %s", path, strerror(errno));
 	password[bytes] = 0;
 	const char *error = check_password(password, (size_t)bytes);
 
 	if (error)
-		return output_fail(CTL_EXIT_USAGE, "CAIRN-0451",
+		return output_fail(CTL_EXIT_USAGE, ERROR_REDIS_USAGE,
 				   "correct the file, or generate a password with: cairnctl redis "
 				   "acl genpass",
 				   "--password-file '%s': %s", path, error);

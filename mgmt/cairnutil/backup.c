@@ -13,6 +13,7 @@
 #include "mgmt/backup/destination/moment.h"
 #include "mgmt/backup/file/crypt.h"
 #include "mgmt/cairnutil/cairnutil.h"
+#include "mgmt/common/error_id.h"
 
 static void print_key(const struct backup_record *r)
 {
@@ -105,8 +106,9 @@ int cairnutil_backup(const struct cairnutil_options *o, bool all)
 		return cairnutil_fail(rc == -ENOENT   ? CAIRNUTIL_NOT_FOUND
 				      : rc == -EACCES ? CAIRNUTIL_DENIED
 						      : CAIRNUTIL_FAILED,
-				      "CAIRN-0433", "specify a file created by cairnctl backups",
-				      "%s: %s", o->backup, reason);
+				      ERROR_BACKUP_INVALID,
+				      "specify a file created by cairnctl backups", "%s: %s",
+				      o->backup, reason);
 	}
 	if (all && !o->json)
 		print_head(o->backup, &r.head);

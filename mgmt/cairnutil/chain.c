@@ -17,6 +17,7 @@
 #include "mgmt/backup/destination/source.h"
 #include "mgmt/backup/file/output.h"
 #include "mgmt/cairnutil/cairnutil.h"
+#include "mgmt/common/error_id.h"
 #include "mgmt/common/escape.h"
 #include "mgmt/common/terminal_text.h"
 #include "mgmt/os/clock.h"
@@ -53,7 +54,7 @@ static int open_all(struct backup_chain *c, const struct cairnutil_options *opti
 	int rc = backup_source_parse_time(options->until, &request, &o);
 
 	if (!rc && options->until && !is_encrypted)
-		return cairnutil_fail(CAIRNUTIL_USAGE, "CAIRN-0680",
+		return cairnutil_fail(CAIRNUTIL_USAGE, ERROR_RESTORE_TIME_INVALID,
 				      "specify the destination of cairnctl backups schedule",
 				      "--until needs encrypted backups, but '%s' has none",
 				      names[0]);
@@ -74,7 +75,8 @@ int cairnutil_join(const struct cairnutil_options *o)
 	int rc, error;
 
 	if (o->name_count < 2)
-		return cairnutil_fail(CAIRNUTIL_USAGE, "CAIRN-0802", "cairnutil join TO BACKUP ...",
+		return cairnutil_fail(CAIRNUTIL_USAGE, ERROR_UTIL_USAGE,
+				      "cairnutil join TO BACKUP ...",
 				      "join requires an output file and a backup");
 	rc = open_all(&c, o, 1);
 	error = rc ? 0 : backup_output_open(&out, o->name[0]);
@@ -85,14 +87,14 @@ int cairnutil_join(const struct cairnutil_options *o)
 	if (!rc && !error)
 		error = backup_output_keep(&out);
 	if (!rc && error == -EEXIST && out.file)
-		rc = cairnutil_fail(CAIRNUTIL_CONFLICT, "CAIRN-0431", "rename it",
+		rc = cairnutil_fail(CAIRNUTIL_CONFLICT, ERROR_OUTPUT_EXISTS, "rename it",
 				    "another process created %s in the meantime; the merged backup "
 				    "was saved as %s",
 				    o->name[0], out.path);
 	else if (!rc && error)
 		rc = cairnutil_fail(
 			error == -EEXIST || error == -EBUSY ? CAIRNUTIL_CONFLICT : CAIRNUTIL_FAILED,
-			"CAIRN-0432",
+			ERROR_OUTPUT_UNWRITABLE,
 			"specify a new file in a writable directory with enough free space",
 			"%s: %s", out.path, strerror(-error));
 	if (!rc)
@@ -155,7 +157,7 @@ static int print_value(const uint8_t *value, const struct backup_record *r)
 		fwrite(value, 1, r->value_bytes, stdout);
 	if (fflush(stdout) == 0 && !ferror(stdout))
 		return CAIRNUTIL_DONE;
-	return cairnutil_fail(CAIRNUTIL_FAILED, "CAIRN-0432",
+	return cairnutil_fail(CAIRNUTIL_FAILED, ERROR_OUTPUT_UNWRITABLE,
 			      "redirect the output to a disk with free space",
 			      "standard output: %s", strerror(errno));
 }
@@ -172,12 +174,12 @@ int cairnutil_get(const struct cairnutil_options *o)
 	int rc, next = 0;
 
 	if (o->name_count < 2)
-		return cairnutil_fail(CAIRNUTIL_USAGE, "CAIRN-0802", "cairnutil get KEY BACKUP",
+		return cairnutil_fail(CAIRNUTIL_USAGE, ERROR_UTIL_USAGE, "cairnutil get KEY BACKUP",
 				      "get requires a key and a backup");
 	bytes = strlen(o->name[0]);
 	key = bytes < sizeof(buf) ? escape_argument(o->name[0], buf, &bytes) : o->name[0];
 	if (!key)
-		return cairnutil_fail(CAIRNUTIL_USAGE, "CAIRN-0406",
+		return cairnutil_fail(CAIRNUTIL_USAGE, ERROR_TOO_LARGE,
 				      "pass a complete, unmodified line from kv list",
 				      "'%s' is not a valid escaped key", o->name[0]);
 	rc = open_all(&c, o, 1);
@@ -193,7 +195,8 @@ int cairnutil_get(const struct cairnutil_options *o)
 		rc = fail(&c, next);
 	backup_chain_close(&c);
 	if (!rc && found.key_bytes == 0)
-		return cairnutil_fail(CAIRNUTIL_NOT_FOUND, "CAIRN-0401", "try an earlier backup",
-				      "the backup has no key '%s'", o->name[0]);
+		return cairnutil_fail(CAIRNUTIL_NOT_FOUND, ERROR_KEY_NOT_FOUND,
+				      "try an earlier backup", "the backup has no key '%s'",
+				      o->name[0]);
 	return rc ? rc : print_value(value, &found);
 }

@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "mgmt/cairnutil/cairnutil.h"
+#include "mgmt/common/error_id.h"
 #include "mgmt/os/waiter.h"
 #include "storage/superblock.h"
 
@@ -50,11 +51,11 @@ static int check_content(const char *device, int fd)
 		done += n > 0 ? (size_t)n : 0;
 	}
 	if (done < sizeof(head))
-		return cairnutil_fail(CAIRNUTIL_FAILED, "CAIRN-0807", "check the disk",
+		return cairnutil_fail(CAIRNUTIL_FAILED, ERROR_UTIL_CREATE_FAILED, "check the disk",
 				      "%s: cannot read: %s", device, strerror(n < 0 ? errno : EIO));
 	if (head[0] == 0 && memcmp(head, head + 1, sizeof(head) - 1) == 0)
 		return 0;
-	return cairnutil_fail(CAIRNUTIL_CONFLICT, "CAIRN-0814",
+	return cairnutil_fail(CAIRNUTIL_CONFLICT, ERROR_DEVICE_IN_USE,
 			      "choose another device; to discard this one's contents, erase its "
 			      "first MiB with: dd if=/dev/zero of=DEVICE bs=1M count=1",
 			      "%s: the device contains %s", device, describe_content(head, text));
@@ -67,15 +68,16 @@ static int check_open(const char *device, int fd, uint64_t *ret_number)
 
 	if (fstat(fd, &st) < 0 || !S_ISBLK(st.st_mode))
 		return cairnutil_fail(
-			CAIRNUTIL_USAGE, "CAIRN-0804",
+			CAIRNUTIL_USAGE, ERROR_UTIL_OPTIONS_CONFLICT,
 			"specify a partition or disk, preferably by its path in /dev/disk/by-id/",
 			"%s: not a block device", device);
 	*ret_number = st.st_rdev;
 	end = lseek(fd, 0, SEEK_END);
 	if (end < (off_t)WAL_BYTES_MIN)
-		return cairnutil_fail(
-			CAIRNUTIL_USAGE, "CAIRN-0804", "use a device of at least 8 MiB",
-			"%s: the device is too small (%lld bytes)", device, (long long)end);
+		return cairnutil_fail(CAIRNUTIL_USAGE, ERROR_UTIL_OPTIONS_CONFLICT,
+				      "use a device of at least 8 MiB",
+				      "%s: the device is too small (%lld bytes)", device,
+				      (long long)end);
 	return check_content(device, fd);
 }
 
@@ -100,20 +102,20 @@ int cairnutil_check_device(const char *device, uint64_t *ret_number)
 	int fd, rc;
 
 	if (device[0] != '/')
-		return cairnutil_fail(CAIRNUTIL_USAGE, "CAIRN-0804",
+		return cairnutil_fail(CAIRNUTIL_USAGE, ERROR_UTIL_OPTIONS_CONFLICT,
 				      "use an absolute path, preferably in /dev/disk/by-id/",
 				      "--device %s: not an absolute path", device);
 	fd = open_exclusive(device);
 	if (fd == -EBUSY)
 		return cairnutil_fail(
-			CAIRNUTIL_CONFLICT, "CAIRN-0814",
+			CAIRNUTIL_CONFLICT, ERROR_DEVICE_IN_USE,
 			"choose another device; 'lsblk' shows what uses this one",
 			"%s: the device is in use by a file system, a volume or a node", device);
 	if (fd < 0)
 		return cairnutil_fail(fd == -ENOENT   ? CAIRNUTIL_NOT_FOUND
 				      : fd == -EACCES ? CAIRNUTIL_DENIED
 						      : CAIRNUTIL_FAILED,
-				      fd == -EACCES ? "CAIRN-0806" : "CAIRN-0807",
+				      fd == -EACCES ? ERROR_UTIL_DENIED : ERROR_UTIL_CREATE_FAILED,
 				      "run 'lsblk' to list the available devices", "%s: %s", device,
 				      strerror(-fd));
 	rc = check_open(device, fd, ret_number);

@@ -12,6 +12,7 @@
 #include <sys/random.h>
 #include <unistd.h>
 
+#include "mgmt/common/error_id.h"
 #include "mgmt/os/file.h"
 #include "replication/membership/membership.h"
 #include "storage/blockdev_file.h"
@@ -31,7 +32,7 @@ static int check_devices(const struct cairnutil_options *o)
 	uint64_t number[WORKERS_MAX];
 
 	if (o->device_count != 0 && o->device_count != o->streams)
-		return cairnutil_fail(CAIRNUTIL_USAGE, "CAIRN-0804",
+		return cairnutil_fail(CAIRNUTIL_USAGE, ERROR_UTIL_OPTIONS_CONFLICT,
 				      "pass --device once for each worker, or not at all",
 				      "%u devices for %" PRIu64 " workers", o->device_count,
 				      o->streams);
@@ -42,7 +43,7 @@ static int check_devices(const struct cairnutil_options *o)
 			return rc;
 		for (uint32_t j = 0; j < i; j++)
 			if (number[j] == number[i])
-				return cairnutil_fail(CAIRNUTIL_USAGE, "CAIRN-0804",
+				return cairnutil_fail(CAIRNUTIL_USAGE, ERROR_UTIL_OPTIONS_CONFLICT,
 						      "use a separate device for each worker",
 						      "%s and %s are the same device", o->device[j],
 						      o->device[i]);
@@ -53,21 +54,22 @@ static int check_devices(const struct cairnutil_options *o)
 static int check_format(const struct cairnutil_options *o)
 {
 	if (!o->has_cluster || !o->has_node)
-		return cairnutil_fail(CAIRNUTIL_USAGE, "CAIRN-0803",
+		return cairnutil_fail(CAIRNUTIL_USAGE, ERROR_UTIL_NO_NODE,
 				      "pass both options, or --config FILE",
 				      "--cluster and --node are required");
 	if (o->join && o->versions_above != 0)
-		return cairnutil_fail(CAIRNUTIL_USAGE, "CAIRN-0804", "specify only one of them",
+		return cairnutil_fail(CAIRNUTIL_USAGE, ERROR_UTIL_OPTIONS_CONFLICT,
+				      "specify only one of them",
 				      "--join and --versions-above cannot be combined: a joining "
 				      "node uses its cluster's versions");
 	if (o->streams > o->shards)
-		return cairnutil_fail(CAIRNUTIL_USAGE, "CAIRN-0804",
+		return cairnutil_fail(CAIRNUTIL_USAGE, ERROR_UTIL_OPTIONS_CONFLICT,
 				      "lower --streams ([cpu] workers), or raise --shards "
 				      "([cluster] shards) on every node of a new cluster",
 				      "%" PRIu64 " streams for %" PRIu64 " shards", o->streams,
 				      o->shards);
 	if (o->wal_bytes % BLOCK_BYTES != 0 || o->wal_bytes < WAL_BYTES_MIN)
-		return cairnutil_fail(CAIRNUTIL_USAGE, "CAIRN-0804",
+		return cairnutil_fail(CAIRNUTIL_USAGE, ERROR_UTIL_OPTIONS_CONFLICT,
 				      "use a multiple of 4096, at least 8M", "--wal-bytes %" PRIu64,
 				      o->wal_bytes);
 	return check_devices(o);
@@ -190,15 +192,15 @@ static int format_stream(const struct cairnutil_options *o, const char *path, ui
 static int fail_format(const char *path, int rc)
 {
 	if (rc == -ENOSPC)
-		return cairnutil_fail(CAIRNUTIL_FAILED, "CAIRN-0805",
+		return cairnutil_fail(CAIRNUTIL_FAILED, ERROR_UTIL_DISK_FULL,
 				      "free some disk space, or reduce --wal-bytes",
 				      "%s: no space left; no log was created", path);
 	if (rc == -EACCES || rc == -EPERM)
-		return cairnutil_fail(CAIRNUTIL_DENIED, "CAIRN-0806",
+		return cairnutil_fail(CAIRNUTIL_DENIED, ERROR_UTIL_DENIED,
 				      "give this user write permission", "%s: %s", path,
 				      strerror(-rc));
 	return cairnutil_fail(rc == -EEXIST ? CAIRNUTIL_CONFLICT : CAIRNUTIL_FAILED,
-			      rc == -EEXIST ? "CAIRN-0808" : "CAIRN-0807",
+			      rc == -EEXIST ? ERROR_ALREADY_FORMATTED : ERROR_UTIL_CREATE_FAILED,
 			      "no log was created; check the directory and its file system",
 			      "%s: %s", path, strerror(-rc));
 }
@@ -217,7 +219,7 @@ int cairnutil_format(const struct cairnutil_options *o)
 		streams_path(o->data, i, path);
 		if (access(path, F_OK) == 0)
 			return cairnutil_fail(
-				CAIRNUTIL_CONFLICT, "CAIRN-0808",
+				CAIRNUTIL_CONFLICT, ERROR_ALREADY_FORMATTED,
 				"use the existing log or move it away; format never overwrites",
 				"%s: already exists", path);
 	}

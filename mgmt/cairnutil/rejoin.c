@@ -12,6 +12,7 @@
 #include "mgmt/cairnutil/cairnutil.h"
 #include "mgmt/common/config.h"
 #include "mgmt/common/ctl_proto.h"
+#include "mgmt/common/error_id.h"
 #include "mgmt/common/problem.h"
 #include "mgmt/common/streams.h"
 
@@ -49,7 +50,7 @@ int cairnutil_rejoin(const struct cairnutil_options *o)
 	int rc;
 
 	if (!o->config || o->folder_count != 0 || o->file_count != 0)
-		return cairnutil_fail(CAIRNUTIL_USAGE, "CAIRN-0802",
+		return cairnutil_fail(CAIRNUTIL_USAGE, ERROR_UTIL_USAGE,
 				      "cairnutil rejoin --config FILE",
 				      "rejoin takes only the node's configuration file");
 	if (config_load(o->config, &c, &p) < 0)

@@ -6,6 +6,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "mgmt/common/error_id.h"
+
 #define HEX_DIGITS "0123456789abcdef"
 
 json_t *report_u64(const char *format, uint64_t value)
@@ -218,7 +220,7 @@ int report_load(const char *path, struct report *ret_report)
 
 	json_decref(root);
 	if (!ok)
-		return cairnutil_fail(CAIRNUTIL_FAILED, "CAIRN-0816",
+		return cairnutil_fail(CAIRNUTIL_FAILED, ERROR_RECOVERY_REPORT_INVALID,
 				      "create the report on the node with this release: cairnutil "
 				      "inspect --data DIR -o json > FILE",
 				      "%s: %s", path,
@@ -246,7 +248,8 @@ int report_gather(const struct cairnutil_options *o, struct report *reports, con
 	int rc = 0;
 
 	if (o->folder_count + o->file_count > NODES_MAX)
-		return cairnutil_fail(CAIRNUTIL_USAGE, "CAIRN-0802", "specify each node only once",
+		return cairnutil_fail(CAIRNUTIL_USAGE, ERROR_UTIL_USAGE,
+				      "specify each node only once",
 				      "%u data directories and reports were given, but a cluster "
 				      "has at most %u nodes",
 				      o->folder_count + o->file_count, NODES_MAX);
@@ -274,7 +277,7 @@ static int fail_outdated(const struct report *reports, uint32_t count)
 		 "bring a member back; if all are permanently lost, stop node %u and run there: "
 		 "cairnutil recover --unsafe --config FILE --outdated",
 		 best->node);
-	return cairnutil_fail(CAIRNUTIL_CONFLICT, "CAIRN-0813", cure,
+	return cairnutil_fail(CAIRNUTIL_CONFLICT, ERROR_RECOVERY_NO_DATA, cure,
 			      "none of these nodes is an up-to-date member of the newest known "
 			      "view, so their data may be stale or incomplete");
 }
@@ -332,9 +335,9 @@ int report_plan(const struct report *reports, const char *const *from, uint32_t 
 		return fail_outdated(reports, count);
 	if (verdict == PLAN_PARTIAL_SHARD)
 		return cairnutil_fail(
-			CAIRNUTIL_CONFLICT, "CAIRN-0813",
+			CAIRNUTIL_CONFLICT, ERROR_RECOVERY_NO_DATA,
 			"add another node's report, or merge the logs with recover --salvage",
 			"none of these nodes has a complete replica of shard %u", at);
-	return cairnutil_fail(CAIRNUTIL_CONFLICT, "CAIRN-0813", messages[verdict].cure, "%s: %s",
-			      from[at], messages[verdict].text);
+	return cairnutil_fail(CAIRNUTIL_CONFLICT, ERROR_RECOVERY_NO_DATA, messages[verdict].cure,
+			      "%s: %s", from[at], messages[verdict].text);
 }

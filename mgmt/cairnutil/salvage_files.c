@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "mgmt/cairnutil/rollback.h"
+#include "mgmt/common/error_id.h"
 #include "mgmt/common/footprint.h"
 #include "mgmt/common/quarantine.h"
 #include "storage/blockdev_file.h"
@@ -50,7 +51,7 @@ static int find_own(struct salvage_files *f)
 	if (find_quarantined(f->config, &f->own))
 		return 0;
 	return cairnutil_fail(
-		CAIRNUTIL_FAILED, "CAIRN-0812",
+		CAIRNUTIL_FAILED, ERROR_RECOVERY_FAILED,
 		"check [cluster] id and [node] id, or run the command on another node",
 		"%s: no log has an intact superblock of node %u of cluster %016" PRIx64,
 		f->config->node_data, (unsigned)f->config->node_id, f->config->cluster_id);
@@ -70,11 +71,11 @@ static const char *describe(int rc)
 static int fail_source(const char *path, int rc)
 {
 	if (rc == -EBUSY)
-		return cairnutil_fail(CAIRNUTIL_CONFLICT, "CAIRN-0809", "stop that node first",
+		return cairnutil_fail(CAIRNUTIL_CONFLICT, ERROR_LOG_IS_OPEN, "stop that node first",
 				      "%s: %s", path, describe(rc));
 	return cairnutil_fail(
 		rc == -ENOENT ? CAIRNUTIL_NOT_FOUND : CAIRNUTIL_FAILED,
-		rc == -ENOENT ? "CAIRN-0810" : "CAIRN-0812",
+		rc == -ENOENT ? ERROR_NO_LOG : ERROR_RECOVERY_FAILED,
 		"use only readable logs or data directories of this cluster's data nodes", "%s: %s",
 		path, describe(rc));
 }
@@ -176,7 +177,7 @@ int salvage_files_read(struct salvage_files *f, const struct cairnutil_options *
 	initial.versions_above = f->own.versions_above;
 	sum = salvage_merge(f->salvage, &initial);
 	if (sum->foreign)
-		return cairnutil_fail(CAIRNUTIL_CONFLICT, "CAIRN-0813",
+		return cairnutil_fail(CAIRNUTIL_CONFLICT, ERROR_RECOVERY_NO_DATA,
 				      "use either the old logs or the reformatted ones, not both",
 				      "%s: the log has the same cluster ID as the others, but its"
 				      " cluster was bootstrapped separately",
@@ -184,7 +185,7 @@ int salvage_files_read(struct salvage_files *f, const struct cairnutil_options *
 	print_summary(sum, f->own.shard_count);
 	if (sum->outdated_shards == 0 || o->outdated)
 		return 0;
-	return cairnutil_fail(CAIRNUTIL_CONFLICT, "CAIRN-0813",
+	return cairnutil_fail(CAIRNUTIL_CONFLICT, ERROR_RECOVERY_NO_DATA,
 			      "add a member's logs with --merge; if none is left, pass --outdated",
 			      "for %u of %u shards, no log belongs to a member of the newest view,"
 			      " so the data may be stale or incomplete",
@@ -282,7 +283,7 @@ int salvage_files_install(const struct salvage_files *f, struct survivor *surviv
 	if (rc == 0)
 		return 0;
 	(void)streams_settle(data);
-	return cairnutil_fail(CAIRNUTIL_FAILED, "CAIRN-0812",
+	return cairnutil_fail(CAIRNUTIL_FAILED, ERROR_RECOVERY_FAILED,
 			      rc == -ENOSPC ? "free space for a second set of logs, or lower"
 					      " [storage] wal_bytes, then repeat the command"
 					    : "check the disks, then repeat the command",

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "mgmt/cli/output.h"
+#include "mgmt/common/error_id.h"
 #include "replication/core/base.h"
 
 enum { KEY_CHANGED, KEY_UNKNOWN, LOGIN, CONNECTION, TIMEOUT, PROGRAM, PERMISSION };
@@ -31,7 +32,9 @@ static const struct {
 	[TIMEOUT] = { ACCESS_ERROR_TIMEOUT,
 		      "check that 'ssh HOST' logs in without a prompt or a delay",
 		      { NULL } },
-	[PROGRAM] = { "CAIRN-0903", "check that 'ssh HOST cairnctl version' works", { NULL } },
+	[PROGRAM] = { ERROR_REMOTE_INCOMPATIBLE,
+		      "check that 'ssh HOST cairnctl version' works",
+		      { NULL } },
 	[PERMISSION] = { "no permission to use the node's control socket",
 			 "add the user to the group cairn, or use sudo, which over SSH must work "
 			 "without a password",
@@ -49,7 +52,7 @@ int access_error_fail_denied(void)
 {
 	const struct passwd *user = getpwuid(geteuid());
 
-	return output_fail(CTL_EXIT_DENIED, "CAIRN-0532", errors[PERMISSION].cure,
+	return output_fail(CTL_EXIT_DENIED, ERROR_SOCKET_DENIED, errors[PERMISSION].cure,
 			   "%s as user '%s'", errors[PERMISSION].text, user ? user->pw_name : "?");
 }
 
@@ -64,7 +67,7 @@ int access_error_fail_ssh(const char *host, const char *messages)
 		i++;
 	if (!cause || i != CONNECTION)
 		cause = "";
-	return output_fail(CTL_EXIT_UNREACHABLE, "CAIRN-0902", errors[i].cure,
+	return output_fail(CTL_EXIT_UNREACHABLE, ERROR_SSH_FAILED, errors[i].cure,
 			   "%s%.*s (host '%s'); nothing was done", errors[i].text,
 			   (int)strcspn(cause, "\r\n"), cause, host);
 }

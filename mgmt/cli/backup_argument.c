@@ -13,6 +13,7 @@
 #include "mgmt/backup/file/versions.h"
 #include "mgmt/cli/pool.h"
 #include "mgmt/cli/user.h"
+#include "mgmt/common/error_id.h"
 #include "mgmt/os/clock.h"
 
 static struct backup_request request = { .until_ms = BACKUP_LATEST };
@@ -64,7 +65,7 @@ int backup_argument_read_until(const struct ctl_call *call, uint64_t now_ms)
 	if (rc || !text ||
 	    (source ? backup_source_is_encrypted(source) : args_is_command(call, "backups verify")))
 		return rc;
-	return output_fail(CTL_EXIT_USAGE, "CAIRN-0680",
+	return output_fail(CTL_EXIT_USAGE, ERROR_RESTORE_TIME_INVALID,
 			   "specify the destination of cairnctl backups schedule",
 			   source ? "--until needs encrypted backups, but '%s' has none"
 				  : "--until '%s' needs one source of backups",
@@ -109,7 +110,7 @@ static int spool_pipe(int *fd)
 		for (ssize_t at = 0; at < got && put >= 0; at += put)
 			put = write(copy, data + at, (size_t)(got - at));
 	if (got != 0 || lseek(copy, 0, SEEK_SET) < 0)
-		return output_fail(CTL_EXIT_FAILED, "CAIRN-0464",
+		return output_fail(CTL_EXIT_FAILED, ERROR_LOG_COPY_INCOMPLETE,
 				   "restore from a file, or set TMPDIR to a directory with space "
 				   "for the backup",
 				   "this piped backup must be verified first, but cannot be copied "

@@ -3,6 +3,8 @@
 
 #include <inttypes.h>
 
+#include "mgmt/common/error_id.h"
+
 const char *fit_path(const struct fit_sizes *sizes, char out[ASK_PATH_BYTES])
 {
 	snprintf(out, ASK_PATH_BYTES,
@@ -18,7 +20,8 @@ int fit_verdict(const json_t *response, const char *node_name)
 
 	if (!json_is_false(json_object_get(response, "fits")))
 		return CTL_EXIT_OK;
-	return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0205", ask_text(reason, CTL_FIELD_CURE, NULL),
+	return output_fail(CTL_EXIT_CONFLICT, ERROR_STORE_TOO_SMALL,
+			   ask_text(reason, CTL_FIELD_CURE, NULL),
 			   "%s would be too small: %s; nothing was changed", node_name,
 			   ask_text(reason, CTL_FIELD_TEXT, "the data does not fit"));
 }

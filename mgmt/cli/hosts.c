@@ -8,6 +8,7 @@
 #include "mgmt/cli/ask.h"
 #include "mgmt/cli/chosen.h"
 #include "mgmt/cli/ssh.h"
+#include "mgmt/common/error_id.h"
 #include "mgmt/os/saved_text.h"
 #include "mgmt/os/waiter.h"
 #include "replication/core/types.h"
@@ -36,7 +37,7 @@ int hosts_sockets(const char *list, json_t **ret_sockets)
 		    json_array_append_new(sockets, json_sprintf(PREFIX "%.*s", (int)bytes, at)) <
 			    0) {
 			json_decref(sockets);
-			return output_fail(CTL_EXIT_USAGE, "CAIRN-0614",
+			return output_fail(CTL_EXIT_USAGE, ERROR_HOSTS_INVALID,
 					   "--hosts root@a,root@b,root@c",
 					   "--hosts '%s': expected 1 to %u comma-separated hosts",
 					   list, NODES_MAX);
@@ -52,7 +53,7 @@ static int check_encoding(const char *text)
 {
 	if (!saved_text_is_utf16(text, strlen(text)))
 		return CTL_EXIT_OK;
-	return output_fail(CTL_EXIT_USAGE, "CAIRN-0901", "save the file as UTF-8",
+	return output_fail(CTL_EXIT_USAGE, ERROR_HOST_INVALID, "save the file as UTF-8",
 			   "the list of hosts comes from a file in UTF-16");
 }
 
@@ -97,7 +98,7 @@ int hosts_normalize(struct ctl_call *call)
 		rc = check_encoding(call->argument[i]);
 		call->argument[count] = saved_text_trim((char *)call->argument[i]);
 		if (!rc && strpbrk(call->argument[count], "\r\n"))
-			return output_fail(CTL_EXIT_USAGE, "CAIRN-0901",
+			return output_fail(CTL_EXIT_USAGE, ERROR_HOST_INVALID,
 					   "pass each host as a separate argument; a file of hosts "
 					   "needs LF or CRLF",
 					   "the host '%.*s' continues after a line break",
@@ -106,7 +107,8 @@ int hosts_normalize(struct ctl_call *call)
 		count += was_empty || call->argument[count][0] != '\0';
 	}
 	if (!rc && count < call->argument_count && count < call->command->argument_min)
-		return output_fail(CTL_EXIT_USAGE, "CAIRN-0901", "use [USER@]NAME, as for ssh",
+		return output_fail(CTL_EXIT_USAGE, ERROR_HOST_INVALID,
+				   "use [USER@]NAME, as for ssh",
 				   "the host name consists of white space");
 	call->argument_count = count;
 	return rc;
@@ -173,12 +175,12 @@ static int finish_step(struct hosts_step *call, const char *step, struct process
 		return output_fail(refusal >= CTL_EXIT_FAILED && refusal <= CTL_EXIT_UNKNOWN
 					   ? (enum ctl_exit)refusal
 					   : CTL_EXIT_FAILED,
-				   ask_text(error, CTL_FIELD_ID, "CAIRN-0925"),
+				   ask_text(error, CTL_FIELD_ID, ERROR_HOST_SETUP_FAILED),
 				   ask_text(error, CTL_FIELD_CURE, NULL), "%s: %s", name,
 				   ask_text(error, CTL_FIELD_TEXT, "failed"));
 	if (code == CTL_EXIT_OK && json_is_object(call->response))
 		return CTL_EXIT_OK;
-	return output_fail(CTL_EXIT_UNREACHABLE, "CAIRN-0921",
+	return output_fail(CTL_EXIT_UNREACHABLE, ERROR_HOST_UNSUITABLE,
 			   code == CTL_EXIT_USAGE
 				   ? "check the host's name, and that it has Cairn 0.3.0 or later"
 				   : "correct the cause shown above, then run the command again",

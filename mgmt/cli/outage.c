@@ -9,6 +9,7 @@
 #include "mgmt/cli/backup_promise.h"
 #include "mgmt/cli/members.h"
 #include "mgmt/cli/user.h"
+#include "mgmt/common/error_id.h"
 #include "replication/core/types.h"
 
 /* Bitmaps of the nodes that are running. */
@@ -103,7 +104,7 @@ int outage_confirm(const struct ctl_call *call, const json_t *answers, uint64_t 
 		return CTL_EXIT_OK;
 	output_note("warning %s: %s", problem_code(p.id, code), p.text);
 	if (!is_confirmed(call))
-		return output_fail(CTL_EXIT_USAGE, "CAIRN-0606", p.cure,
+		return output_fail(CTL_EXIT_USAGE, ERROR_NOT_CONFIRMED, p.cure,
 				   "not confirmed; nothing was changed");
 	json_t *sockets = json_array();
 

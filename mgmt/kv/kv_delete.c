@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "mgmt/cli/user.h"
+#include "mgmt/common/error_id.h"
 #include "mgmt/common/version_set.h"
 #include "mgmt/formats/kv_text.h"
 #include "mgmt/kv/kv_event.h"
@@ -103,11 +104,11 @@ static int confirm(const struct ctl_call *call, struct cairn_bytes prefix,
 		return CTL_EXIT_OK;
 	if (prefix.bytes == 0 && !user_is_terminal(STDIN_FILENO))
 		return output_fail(
-			CTL_EXIT_USAGE, "CAIRN-0606",
+			CTL_EXIT_USAGE, ERROR_NOT_CONFIRMED,
 			"specify a prefix; deleting all keys requires confirmation on a terminal",
 			"the prefix is empty and matches all %" PRIu64 " keys", sum->keys);
 	if (!user_is_terminal(STDIN_FILENO))
-		return output_fail(CTL_EXIT_USAGE, "CAIRN-0606",
+		return output_fail(CTL_EXIT_USAGE, ERROR_NOT_CONFIRMED,
 				   "add --yes to skip the confirmation",
 				   "%" PRIu64
 				   " keys begin with '%s'; cannot ask for confirmation because "
@@ -119,7 +120,7 @@ static int confirm(const struct ctl_call *call, struct cairn_bytes prefix,
 	user_open("-", &unused);
 	if (fgets(line, sizeof(line), stdin) && strcmp(line, "yes\n") == 0)
 		return CTL_EXIT_OK;
-	return output_fail(CTL_EXIT_USAGE, "CAIRN-0606", NULL,
+	return output_fail(CTL_EXIT_USAGE, ERROR_NOT_CONFIRMED, NULL,
 			   "not confirmed; nothing was deleted");
 }
 
@@ -136,19 +137,21 @@ static int report(const struct ctl_call *call, const struct deletion *d)
 static int verdict(const struct deletion *d)
 {
 	if (d->unknown)
-		return output_fail(CTL_EXIT_UNKNOWN, "CAIRN-0408", "run the command again",
+		return output_fail(CTL_EXIT_UNKNOWN, ERROR_OUTCOME_UNKNOWN, "run the command again",
 				   "%" PRIu64 " keys may or may not have been deleted", d->unknown);
 	if (d->failed)
-		return output_fail(d->deleted ? CTL_EXIT_FAILED : kv_exit(d->worst), "CAIRN-0439",
+		return output_fail(d->deleted ? CTL_EXIT_FAILED : kv_exit(d->worst),
+				   ERROR_DELETE_INCOMPLETE,
 				   kv_fix(d->worst, "check cairnctl health, then retry"),
 				   "not all keys were deleted: %s", cairn_status_name(d->worst));
 	if (d->ended != CAIRN_NOT_FOUND)
 		return kv_scan_fail(d->ended);
 	if (d->changed)
-		return output_fail(
-			CTL_EXIT_CONFLICT, "CAIRN-0402", "run the command again to delete them too",
-			"%" PRIu64 " keys were modified concurrently and were not deleted",
-			d->changed);
+		return output_fail(CTL_EXIT_CONFLICT, ERROR_CONDITION_FAILED,
+				   "run the command again to delete them too",
+				   "%" PRIu64
+				   " keys were modified concurrently and were not deleted",
+				   d->changed);
 	return CTL_EXIT_OK;
 }
 

@@ -9,6 +9,7 @@
 #include "mgmt/cli/ask.h"
 #include "mgmt/cli/chosen.h"
 #include "mgmt/cli/local_node.h"
+#include "mgmt/common/error_id.h"
 #include "mgmt/lab/lab_keys.h"
 
 static bool other_namespace;
@@ -140,10 +141,10 @@ int kv_endpoints(const struct ctl_call *call, char out[KV_ENDPOINTS_BYTES])
 	if (!rc && !lab_file_exists(dir) && has_daemon())
 		return cluster_endpoints(call, out);
 	if (!rc && !lab_file_exists(dir) && local_node_diagnose(&word))
-		return output_fail(CTL_EXIT_UNREACHABLE, "CAIRN-0412", word.cure,
+		return output_fail(CTL_EXIT_UNREACHABLE, ERROR_NO_ENDPOINTS, word.cure,
 				   "no endpoints given, and %s", word.text);
 	if (!rc && !lab_file_exists(dir))
-		return output_fail(CTL_EXIT_UNREACHABLE, "CAIRN-0412",
+		return output_fail(CTL_EXIT_UNREACHABLE, ERROR_NO_ENDPOINTS,
 				   "run cairnctl lab up, or specify the nodes with --endpoints, "
 				   "CAIRN_ENDPOINTS, --host or cairnctl context set",
 				   "no endpoints given, and there is no lab in '%s'", dir);
@@ -161,7 +162,7 @@ int kv_endpoints_print(const struct ctl_call *call)
 		/* Other commands would address that host's cluster, and not a local one. */
 		if (host)
 			return output_fail(
-				CTL_EXIT_USAGE, "CAIRN-0412",
+				CTL_EXIT_USAGE, ERROR_NO_ENDPOINTS,
 				"set CAIRN_ENDPOINTS, or unset CAIRN_HOST",
 				"no endpoints given, and CAIRN_HOST '%s' is reached over "
 				"SSH, which clients cannot use",

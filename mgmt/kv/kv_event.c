@@ -15,6 +15,7 @@
 #include "mgmt/cli/hosts.h"
 #include "mgmt/cli/http_client.h"
 #include "mgmt/common/deletion_event.h"
+#include "mgmt/common/error_id.h"
 #include "mgmt/os/clock.h"
 
 #define LOCAL_MS 1000u
@@ -117,6 +118,6 @@ int kv_event_serve(const struct ctl_call *call)
 	snprintf(e.text, sizeof(e.text), "%s", call->argument[1]);
 	if (send_locally(call, strtoull(call->argument[0], NULL, 16), &e))
 		return CTL_EXIT_OK;
-	return output_fail(CTL_EXIT_UNREACHABLE, "CAIRN-0601", "start or upgrade cairnd",
+	return output_fail(CTL_EXIT_UNREACHABLE, ERROR_DAEMON_NOT_FOUND, "start or upgrade cairnd",
 			   "no cairnd of cluster %s has recorded the event", call->argument[0]);
 }

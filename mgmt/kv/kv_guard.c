@@ -2,6 +2,7 @@
 #include "mgmt/kv/kv_guard.h"
 
 #include "mgmt/cli/output.h"
+#include "mgmt/common/error_id.h"
 #include "mgmt/formats/kv_text.h"
 #include "replication/core/hidden.h"
 
@@ -22,7 +23,7 @@ int kv_guard(struct cairn_bytes key)
 	if (!kv_guard_covers(key))
 		return CTL_EXIT_OK;
 	snprintf(fix, sizeof(fix), "use the cairnctl %s commands", owner);
-	return output_fail(CTL_EXIT_USAGE, "CAIRN-0460", fix,
+	return output_fail(CTL_EXIT_USAGE, ERROR_KEY_RESERVED, fix,
 			   "'%s' is reserved for the records of a %s; nothing was changed",
 			   kv_text_show(key), owner);
 }

@@ -3,6 +3,7 @@
 #include <errno.h>
 #include <string.h>
 
+#include "mgmt/common/error_id.h"
 #include "mgmt/kv/kv_pipe.h"
 #include "mgmt/kv/kv_print.h"
 #include "mgmt/kv/kv_scan.h"
@@ -16,10 +17,10 @@ int kv_scan_open(const struct kv_target *target, const char *prefix, struct cair
 		return rc;
 	rc = cairn_scan_open(target->client, &options, ret_scan);
 	if (rc == -EINVAL)
-		return output_fail(CTL_EXIT_USAGE, "CAIRN-0406", "make it shorter",
+		return output_fail(CTL_EXIT_USAGE, ERROR_TOO_LARGE, "make it shorter",
 				   "the prefix has %zu bytes; the maximum is %u",
 				   options.prefix.bytes, CAIRN_KEY_BYTES_MAX);
-	return rc ? output_fail(CTL_EXIT_FAILED, "CAIRN-0422", NULL, "%s", strerror(-rc))
+	return rc ? output_fail(CTL_EXIT_FAILED, ERROR_OUT_OF_MEMORY, NULL, "%s", strerror(-rc))
 		  : CTL_EXIT_OK;
 }
 
@@ -29,7 +30,7 @@ int kv_scan_report(struct feedback *o, enum cairn_status status)
 				  ? "retry; a node that has just started must first index its keys"
 				  : "check cairnctl health, then retry";
 
-	return feedback_fail(o, kv_exit(status), "CAIRN-0430", kv_fix(status, fix),
+	return feedback_fail(o, kv_exit(status), ERROR_SCAN_INCOMPLETE, kv_fix(status, fix),
 			     "the key scan did not complete: %s", cairn_status_name(status));
 }
 

@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "mgmt/cli/user.h"
+#include "mgmt/common/error_id.h"
 #include "mgmt/formats/kv_text.h"
 #include "mgmt/kv/kv_pipe.h"
 
@@ -57,7 +58,8 @@ static int fail_open(const char *path)
 	/* The path may be a mistyped URL that contains USER:PASSWORD@. */
 	const char *colon = strchr(path, ':'), *at = colon ? strrchr(colon, '@') : NULL;
 
-	return output_fail(errno == EACCES ? CTL_EXIT_DENIED : CTL_EXIT_NOT_FOUND, "CAIRN-0421",
+	return output_fail(errno == EACCES ? CTL_EXIT_DENIED : CTL_EXIT_NOT_FOUND,
+			   ERROR_INPUT_UNREADABLE,
 			   "specify a readable file, or - for standard input", "'%s%s': %s",
 			   at ? "..." : "", at ? at : path, strerror(errno));
 }
@@ -85,7 +87,7 @@ static int fail_refused(const char *path, const char *option, const struct kv_so
 	else
 		snprintf(cure, sizeof(cure), "use %s %s, or %s %s", option, s->other, option,
 			 as_it_is);
-	return output_fail(CTL_EXIT_USAGE, "CAIRN-0428", cure,
+	return output_fail(CTL_EXIT_USAGE, ERROR_FORMAT_AMBIGUOUS, cure,
 			   "'%s' does not look like a plain %s: %s; nothing was done", path,
 			   s->keys ? "list of keys" : "KEY<TAB>VALUE file", s->cause);
 }
@@ -111,7 +113,7 @@ int kv_open_source(const char *path, const char *option, const char *format, boo
 	int fd, status;
 
 	if (!kv_format_parse(format, &parsed) || (keys && parsed.rdb))
-		return output_fail(CTL_EXIT_USAGE, "CAIRN-0420", "use " KV_FORMAT_WORDS,
+		return output_fail(CTL_EXIT_USAGE, ERROR_FORMAT_UNKNOWN, "use " KV_FORMAT_WORDS,
 				   "unknown %s '%s'", option, format);
 	fd = user_open(path, &known);
 	if (fd < 0)
@@ -127,8 +129,8 @@ int kv_open_source(const char *path, const char *option, const char *format, boo
 	}
 	kv_close_source(ret_source);
 	return status == -EINVAL ? fail_refused(path, option, ret_source)
-				 : output_fail(CTL_EXIT_FAILED, "CAIRN-0422", NULL, "'%s': %s",
-					       path, strerror(-status));
+				 : output_fail(CTL_EXIT_FAILED, ERROR_OUT_OF_MEMORY, NULL,
+					       "'%s': %s", path, strerror(-status));
 }
 
 void kv_close_source(struct kv_source *source)
@@ -140,7 +142,7 @@ void kv_close_source(struct kv_source *source)
 
 int kv_fail_read(const char *path, const struct kv_source *source)
 {
-	return output_fail(CTL_EXIT_FAILED, "CAIRN-0414",
+	return output_fail(CTL_EXIT_FAILED, ERROR_INPUT_FAILED,
 			   "check the file; the lines before the error have been processed",
 			   "'%s': reading failed after line %" PRIu64 ": %s", path,
 			   source->reader.lines, strerror(user_errno(source->reader.error)));

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "dataplane/client/handle/direct.h"
+#include "mgmt/common/error_id.h"
 #include "mgmt/kv/kv_scan.h"
 
 #define BOUNDS 3u
@@ -24,7 +25,7 @@ static int parse_key(const char *what, const char *text, uint8_t *copy, struct c
 	if (rc)
 		return rc;
 	if (key->bytes > CAIRN_KEY_BYTES_MAX)
-		return output_fail(CTL_EXIT_USAGE, "CAIRN-0406", "make it shorter",
+		return output_fail(CTL_EXIT_USAGE, ERROR_TOO_LARGE, "make it shorter",
 				   "the %s has %zu bytes; the maximum is %u", what, key->bytes,
 				   CAIRN_KEY_BYTES_MAX);
 	key->data = memcpy(copy, key->data, key->bytes);
@@ -39,7 +40,7 @@ static int fail_bounds(const struct ctl_call *call, const char *prefix, const ch
 		if (args_option(call, names[i]))
 			snprintf(given[i], sizeof(given[i]), " --%s '%.100s'", names[i],
 				 args_option(call, names[i]));
-	return output_fail(CTL_EXIT_USAGE, "CAIRN-0424", rule,
+	return output_fail(CTL_EXIT_USAGE, ERROR_ARGUMENTS_CONFLICT, rule,
 			   "invalid bounds for the prefix '%s':%s%s%s", prefix ? prefix : "",
 			   given[0], given[1], given[2]);
 }

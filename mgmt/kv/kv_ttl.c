@@ -4,6 +4,7 @@
 #include <time.h>
 
 #include "mgmt/common/backup_clock.h"
+#include "mgmt/common/error_id.h"
 
 #define NS_PER_S 1000000000ull
 
@@ -30,8 +31,8 @@ int kv_ttl_options(const struct ctl_call *call, struct cairn_op *op)
 	if (!ttl && !at)
 		return CTL_EXIT_OK;
 	if (ttl && at)
-		return output_fail(CTL_EXIT_USAGE, "CAIRN-0424", "specify only one of them",
-				   "--ttl and --at cannot be combined");
+		return output_fail(CTL_EXIT_USAGE, ERROR_ARGUMENTS_CONFLICT,
+				   "specify only one of them", "--ttl and --at cannot be combined");
 	kv_ttl_edit(op);
 	op->expiry = at				      ? CAIRN_EXPIRY_AT
 		     : op->change == CAIRN_CHANGE_ADD ? CAIRN_EXPIRY_FIRST
@@ -42,7 +43,7 @@ int kv_ttl_options(const struct ctl_call *call, struct cairn_op *op)
 	if (parse_date(at, &op->time_ns))
 		return CTL_EXIT_OK;
 	return output_fail(
-		CTL_EXIT_USAGE, "CAIRN-0706",
+		CTL_EXIT_USAGE, ERROR_VALUE_INVALID,
 		"use the format 2031-05-01T12:00:00Z or 2031-05-01T14:00:00+02:00",
 		"--at '%s' is not a date and time, with a time zone, between 1970 and 2222", at);
 }

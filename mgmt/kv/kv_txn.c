@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "mgmt/cli/user.h"
+#include "mgmt/common/error_id.h"
 #include "mgmt/kv/kv_guard.h"
 #include "mgmt/kv/kv_print.h"
 #include "mgmt/kv/lease/kv_lease.h"
@@ -27,15 +28,16 @@ static int read_script(const char *path, char *text, struct txn_script *script)
 	if (file && fd != STDIN_FILENO)
 		fclose(file);
 	if (error != 0)
-		return output_fail(CTL_EXIT_FAILED, "CAIRN-0414", NULL, "%s: %s", name,
+		return output_fail(CTL_EXIT_FAILED, ERROR_INPUT_FAILED, NULL, "%s: %s", name,
 				   strerror(error));
 	if (bytes > INPUT_BYTES_MAX)
-		return output_fail(CTL_EXIT_USAGE, "CAIRN-0406", "split the transaction",
+		return output_fail(CTL_EXIT_USAGE, ERROR_TOO_LARGE, "split the transaction",
 				   "%s has over %u bytes", name, INPUT_BYTES_MAX);
 	text[bytes] = '\0';
 	if (!txn_script_parse(script, text, bytes))
-		return output_fail(CTL_EXIT_USAGE, "CAIRN-0443", "cairnctl help kv txn",
-				   "%s, line %u: %s", name, script->line, script->error);
+		return output_fail(CTL_EXIT_USAGE, ERROR_TRANSACTION_INVALID,
+				   "cairnctl help kv txn", "%s, line %u: %s", name, script->line,
+				   script->error);
 	return CTL_EXIT_OK;
 }
 
@@ -161,7 +163,7 @@ static int run(const struct ctl_call *call, const struct txn_script *script)
 	if (result.status != CAIRN_OK)
 		rc = fail(ops, &result, script->lease != 0);
 	else if (!rc && !result.succeeded)
-		rc = output_fail(CTL_EXIT_CONFLICT, "CAIRN-0402", NULL,
+		rc = output_fail(CTL_EXIT_CONFLICT, ERROR_CONDITION_FAILED, NULL,
 				 "txn: a comparison failed; %s",
 				 request->else_count ? "the else operations were executed"
 						     : "nothing was changed");
@@ -186,7 +188,7 @@ int kv_txn(const struct ctl_call *call)
 	int rc;
 
 	if (!text)
-		return output_fail(CTL_EXIT_FAILED, "CAIRN-0414", NULL, "txn: out of memory");
+		return output_fail(CTL_EXIT_FAILED, ERROR_INPUT_FAILED, NULL, "txn: out of memory");
 	rc = read_script(call->argument[0], text, &script);
 	if (!rc)
 		rc = guard_writes(script.then_ops, script.request.then_count);

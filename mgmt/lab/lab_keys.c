@@ -4,6 +4,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "mgmt/common/error_id.h"
 #include "mgmt/credentials/key_file.h"
 
 int lab_keys_create(const struct ctl_call *call, const struct lab *lab)
@@ -20,7 +21,7 @@ int lab_keys_create(const struct ctl_call *call, const struct lab *lab)
 	key_file_add_secret(&keys.node.credential);
 	lab_state_path(lab, LAB_KEY_FILE, path);
 	if (key_file_save(path, &keys, false, &p) < 0)
-		return output_fail(CTL_EXIT_FAILED, "CAIRN-0503", p.cure, "%s", p.text);
+		return output_fail(CTL_EXIT_FAILED, ERROR_LAB_UNWRITABLE, p.cure, "%s", p.text);
 	return CTL_EXIT_OK;
 }
 

@@ -13,6 +13,7 @@
 
 #include "mgmt/backup/destination/retention.h"
 #include "mgmt/backup/file/output.h"
+#include "mgmt/common/error_id.h"
 #include "mgmt/os/clock.h"
 
 #define NAME_TIME "cairn-%Y-%m-%dT%H%M%SZ"
@@ -64,10 +65,11 @@ int backup_directory_next(const char *directory, char path[PATH_MAX], char since
 
 	if (lock < 0)
 		return feedback_fail(o, errno == EACCES ? CTL_EXIT_DENIED : CTL_EXIT_FAILED,
-				     "CAIRN-0432", "create the directory first", "--keep '%s': %s",
-				     directory, strerror(errno));
+				     ERROR_OUTPUT_UNWRITABLE, "create the directory first",
+				     "--keep '%s': %s", directory, strerror(errno));
 	if (flock(lock, LOCK_EX | LOCK_NB) < 0 && errno == EWOULDBLOCK)
-		return feedback_fail(o, CTL_EXIT_CONFLICT, "CAIRN-0431", "wait for it to finish",
+		return feedback_fail(o, CTL_EXIT_CONFLICT, ERROR_OUTPUT_EXISTS,
+				     "wait for it to finish",
 				     "another backup is being written to '%s'", directory);
 	sweep(directory);
 	choose_name(directory, path);
@@ -90,7 +92,7 @@ int backup_directory_prune(const char *directory, const char *made, uint64_t kee
 
 	if (backup_prune(directory, made, keep, &report) != 0)
 		return feedback_fail(
-			o, CTL_EXIT_FAILED, "CAIRN-0437",
+			o, CTL_EXIT_FAILED, ERROR_BACKUP_MERGE_FAILED,
 			"free space in the directory, or remove the damaged file",
 			"the new backup is complete, but older backups could not be merged: %s",
 			report.error);

@@ -15,6 +15,7 @@
 #include "mgmt/backup/file/chain.h"
 #include "mgmt/backup/file/crypt.h"
 #include "mgmt/backup/file/disposable_keys.h"
+#include "mgmt/common/error_id.h"
 #include "mgmt/os/clock.h"
 
 #define BATCH_FILES 8192u
@@ -25,7 +26,7 @@ static int fail_merge(const struct backup_replay *r, int error)
 	char reason[BACKUP_REASON_BYTES];
 
 	backup_reason(&(struct backup_reader) { 0 }, error, reason);
-	return feedback_fail(r->store->feedback, CTL_EXIT_FAILED, "CAIRN-0432",
+	return feedback_fail(r->store->feedback, CTL_EXIT_FAILED, ERROR_OUTPUT_UNWRITABLE,
 			     "set TMPDIR to a directory with space for three times the backup",
 			     "cannot apply the deltas: %s", reason);
 }

@@ -16,6 +16,7 @@
 #include "mgmt/backup/destination/replay.h"
 #include "mgmt/backup/destination/retention.h"
 #include "mgmt/backup/file/crypt.h"
+#include "mgmt/common/error_id.h"
 
 #define TIME(ms)      backup_moment_text(ms, (char[BACKUP_MOMENT_BYTES]) { 0 })
 #define PATH(f, file) backup_store_path(&(f)->store, (file)->name, (char[PATH_MAX]) { 0 })
@@ -66,7 +67,7 @@ int backup_source_parse_time(const char *text, struct backup_request *r, struct 
 	if (!text || backup_moment_parse(text, r->now_ms, &r->until_ms))
 		return CTL_EXIT_OK;
 	return feedback_fail(
-		o, CTL_EXIT_USAGE, "CAIRN-0680",
+		o, CTL_EXIT_USAGE, ERROR_RESTORE_TIME_INVALID,
 		"write it like 2027-01-31T14:05:00Z, '2027-01-31 15:05 +01:00', 14:05 or "
 		"'10 minutes ago'",
 		"--until '%s' is not a valid time, or needs a zone because daylight "
@@ -86,8 +87,8 @@ static int fail_file(struct feedback *o, const char *path, int error, const char
 		 backup_crypt_key_path(),
 		 alternative ? ". To accept the loss of all later writes, pass --until " : "",
 		 alternative ? alternative : "");
-	return feedback_fail(o, CTL_EXIT_FAILED, "CAIRN-0941", error == -ENOPKG ? NULL : fix,
-			     "'%s': %s", path, reason);
+	return feedback_fail(o, CTL_EXIT_FAILED, ERROR_BACKUP_ENCRYPTION,
+			     error == -ENOPKG ? NULL : fix, "'%s': %s", path, reason);
 }
 
 static int fail_unreadable(struct fetch *f)
@@ -124,7 +125,7 @@ static int fail_choice(struct fetch *f, const char *reason)
 		snprintf(fix, sizeof(fix),
 			 "specify one of these files instead of the directory, with --until %s",
 			 f->request.until_ms == BACKUP_LATEST ? "now" : TIME(f->request.until_ms));
-	return feedback_fail(f->feedback, CTL_EXIT_USAGE, "CAIRN-0435", fix,
+	return feedback_fail(f->feedback, CTL_EXIT_USAGE, ERROR_BACKUP_CHAIN_BROKEN, fix,
 			     "the newest backup is '%s', but '%s' %s", PATH(f, wanted),
 			     PATH(f, rival), reason);
 }
@@ -136,23 +137,24 @@ static int refuse(struct fetch *f)
 
 	switch (p->verdict) {
 	case BACKUP_EMPTY:
-		return feedback_fail(o, CTL_EXIT_NOT_FOUND, "CAIRN-0433",
+		return feedback_fail(o, CTL_EXIT_NOT_FOUND, ERROR_BACKUP_INVALID,
 				     "specify the destination that cairnctl backups wrote to",
 				     "'%s' contains no complete backup%s", f->store.location,
 				     f->request.cluster ? " of this cluster" : "");
 	case BACKUP_TOO_EARLY:
-		return feedback_fail(o, CTL_EXIT_NOT_FOUND, "CAIRN-0680",
+		return feedback_fail(o, CTL_EXIT_NOT_FOUND, ERROR_RESTORE_TIME_INVALID,
 				     "cairnctl backups list shows the restorable periods",
 				     "'%s' has no backup as of %s or earlier", f->store.location,
 				     TIME(f->request.until_ms));
 	case BACKUP_IN_FUTURE:
-		return feedback_fail(o, CTL_EXIT_USAGE, "CAIRN-0680",
+		return feedback_fail(o, CTL_EXIT_USAGE, ERROR_RESTORE_TIME_INVALID,
 				     "add the date and the time zone, or use --until now",
 				     "--until is %s, which is in the future",
 				     TIME(f->request.until_ms));
 	case BACKUP_AMBIGUOUS:
 		return feedback_fail(
-			o, CTL_EXIT_USAGE, "CAIRN-0435", "pass one of these dates to --until",
+			o, CTL_EXIT_USAGE, ERROR_BACKUP_CHAIN_BROKEN,
+			"pass one of these dates to --until",
 			"the time is ambiguous, because the cluster's clocks were wrong: it "
 			"may mean the state dated %s or the one dated %s",
 			TIME((p->rival < p->wanted ? p->rival : p->wanted)->time_ms),
@@ -350,7 +352,7 @@ static int conclude(struct fetch *f, struct backup_fetched *ret)
 	bool has_shrunk = state != base && base->keys > 2 * f->replay.keys;
 
 	if (has_shrunk && !f->request.is_explicit)
-		return feedback_fail(f->feedback, CTL_EXIT_USAGE, "CAIRN-0435",
+		return feedback_fail(f->feedback, CTL_EXIT_USAGE, ERROR_BACKUP_CHAIN_BROKEN,
 				     "pass --until with a time before the keys were deleted, or "
 				     "--until now; cairnctl events lists bulk deletions",
 				     "the latest state, of %s, has %" PRIu64
@@ -459,7 +461,7 @@ static int fetch(struct fetch *f, char directory[PATH_MAX], struct backup_fetche
 	/* The user may have meant a local file whose name contains a colon. */
 	if (!exists && !backup_store_is_known(&f->store))
 		return feedback_fail(
-			f->feedback, CTL_EXIT_NOT_FOUND, "CAIRN-0433",
+			f->feedback, CTL_EXIT_NOT_FOUND, ERROR_BACKUP_INVALID,
 			"check the name; for a remote, install rclone and run rclone config",
 			"'%s' is neither a file nor on a known remote", source);
 	if (exists ? S_ISDIR(st.st_mode) : fnmatch("*.age", source, 0) != 0)
@@ -477,7 +479,7 @@ static int fetch(struct fetch *f, char directory[PATH_MAX], struct backup_fetche
 		return fetch_file(f, ret);
 	if (!has_own_name)
 		return feedback_fail(
-			f->feedback, CTL_EXIT_USAGE, "CAIRN-0680",
+			f->feedback, CTL_EXIT_USAGE, ERROR_RESTORE_TIME_INVALID,
 			"specify the destination, or a path from cairnctl backups list",
 			"--until cannot start from '%s'", source);
 	f->store.location = directory[0] ? directory : ".";
@@ -517,9 +519,9 @@ int backup_source_fail(const struct backup_chain *c, int error, struct feedback 
 		fix = "merge the chain into one file with cairnutil join TO FILE";
 	backup_chain_reason(c, error, text);
 	if (error == -ENOLINK || error == -ENOTUNIQ || error == -ESPIPE)
-		return feedback_fail(o, CTL_EXIT_USAGE, "CAIRN-0435", fix, "%s", text);
+		return feedback_fail(o, CTL_EXIT_USAGE, ERROR_BACKUP_CHAIN_BROKEN, fix, "%s", text);
 	return feedback_fail(
-		o, error == -ENOENT ? CTL_EXIT_NOT_FOUND : CTL_EXIT_FAILED, "CAIRN-0433",
+		o, error == -ENOENT ? CTL_EXIT_NOT_FOUND : CTL_EXIT_FAILED, ERROR_BACKUP_INVALID,
 		"use a different backup; check it with cairnctl backups verify FILE", "%s", text);
 }
 
@@ -533,7 +535,7 @@ int backup_source_open(struct backup_chain *c, const char *const *names, uint32_
 	const struct backup_link *newest = backup_chain_newest(c);
 
 	if (backup_before_loss(c) && !accepts_loss)
-		return feedback_fail(o, CTL_EXIT_USAGE, "CAIRN-0435",
+		return feedback_fail(o, CTL_EXIT_USAGE, ERROR_BACKUP_CHAIN_BROKEN,
 				     "specify the file to restore instead of the directory",
 				     "the newest backup, '%s', has far fewer keys than '%s' and "
 				     "may have been taken after the data was lost",

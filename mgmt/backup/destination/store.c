@@ -17,6 +17,7 @@
 
 #include "mgmt/backup/destination/remotes.h"
 #include "mgmt/backup/file/crypt.h"
+#include "mgmt/common/error_id.h"
 #include "mgmt/os/file.h"
 #include "mgmt/os/process.h"
 
@@ -42,8 +43,8 @@ bool backup_store_is_remote(const char *location)
 
 static int fail(const struct backup_store *s, const char *fix, const char *text)
 {
-	return feedback_fail(s->feedback, CTL_EXIT_FAILED, "CAIRN-0940", fix, "'%s': %s",
-			     s->location, text);
+	return feedback_fail(s->feedback, CTL_EXIT_FAILED, ERROR_DESTINATION_FAILED, fix,
+			     "'%s': %s", s->location, text);
 }
 
 /* Relays rclone's last message, which starts with a date and may span several lines. */

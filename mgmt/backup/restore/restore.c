@@ -10,6 +10,7 @@
 #include "mgmt/backup/restore/restore_leases.h"
 #include "mgmt/backup/restore/restore_space.h"
 #include "mgmt/backup/restore/restore_stream.h"
+#include "mgmt/common/error_id.h"
 #include "mgmt/formats/kv_text.h"
 #include "mgmt/kv/kv_scan.h"
 #include "mgmt/kv/kv_signal.h"
@@ -400,21 +401,23 @@ static int check_selection(struct restore *re)
 	re->space = (struct restore_space) { &re->pipe.target, re->options->sockets,
 					     .force = re->force };
 	if (!rc && re->force && re->options->missing)
-		return feedback_fail(re->feedback, CTL_EXIT_USAGE, "CAIRN-0434", FIX_CHOOSE,
-				     "--missing cannot be combined with --force");
+		return feedback_fail(re->feedback, CTL_EXIT_USAGE, ERROR_CLUSTER_NOT_EMPTY,
+				     FIX_CHOOSE, "--missing cannot be combined with --force");
 	if (rc || re->force || re->options->missing)
 		return rc;
 	if (re->existing.keys.count != 0)
-		return feedback_fail(re->feedback, CTL_EXIT_CONFLICT, "CAIRN-0434", FIX_CHOOSE,
+		return feedback_fail(re->feedback, CTL_EXIT_CONFLICT, ERROR_CLUSTER_NOT_EMPTY,
+				     FIX_CHOOSE,
 				     "the cluster already has %" PRIu64 " keys that match --prefix",
 				     re->existing.keys.count);
 	for (const struct restore_selector *s = l->all; s < l->all + l->count && !rc; s++) {
 		if (s->is_hosted)
 			rc = restore_logs_exists(&re->pipe, hosted_log_name(s->text, log), &exists);
 		if (exists)
-			return feedback_fail(
-				re->feedback, CTL_EXIT_CONFLICT, "CAIRN-0434", FIX_CHOOSE,
-				"the cluster already has the hosted database '%s'", s->text);
+			return feedback_fail(re->feedback, CTL_EXIT_CONFLICT,
+					     ERROR_CLUSTER_NOT_EMPTY, FIX_CHOOSE,
+					     "the cluster already has the hosted database '%s'",
+					     s->text);
 	}
 	return rc;
 }
@@ -451,7 +454,7 @@ static int check_cluster(struct restore *re)
 	if (sum.keys == 0 || re->options->missing)
 		return CTL_EXIT_OK;
 	return feedback_fail(
-		re->feedback, CTL_EXIT_CONFLICT, "CAIRN-0434",
+		re->feedback, CTL_EXIT_CONFLICT, ERROR_CLUSTER_NOT_EMPTY,
 		"use --missing to add only absent keys, or --force to overwrite existing keys; "
 		"--dry-run shows the effect of either",
 		"the cluster already has %" PRIu64 " keys%s", sum.keys,
@@ -494,7 +497,8 @@ static int check_key_count(const struct restore *re)
 	if (sum.keys >= re->restored - re->timed)
 		return CTL_EXIT_OK;
 	return feedback_fail(
-		re->feedback, CTL_EXIT_FAILED, "CAIRN-0436", "run the restore again with --missing",
+		re->feedback, CTL_EXIT_FAILED, ERROR_RESTORE_INCOMPLETE,
+		"run the restore again with --missing",
 		"the cluster has lost keys during the restore; only %" PRIu64 " remain", sum.keys);
 }
 
@@ -545,20 +549,20 @@ static int verdict(struct restore *re)
 			      "add them",
 			      re->gone);
 	if (kv_signal_caught())
-		return feedback_fail(re->feedback, CTL_EXIT_FAILED, "CAIRN-0425",
+		return feedback_fail(re->feedback, CTL_EXIT_FAILED, ERROR_INTERRUPTED,
 				     re->force ? "run the restore again with --force, which also "
 						 "overwrites writes made since this attempt"
 					       : "run the restore again with --missing",
 				     "interrupted by a signal; not all keys were restored");
 	if (re->failed && re->worst == CAIRN_NO_SPACE)
 		return feedback_fail(
-			re->feedback, kv_exit(re->worst), "CAIRN-0436",
+			re->feedback, kv_exit(re->worst), ERROR_RESTORE_INCOMPLETE,
 			"use nodes with more capacity. With unchanged settings, restore a full "
 			"store from a local file into a cluster created with --for-backup",
 			"not all keys were restored: NO_SPACE");
 	if (re->failed)
 		return feedback_fail(
-			re->feedback, kv_exit(re->worst), "CAIRN-0436",
+			re->feedback, kv_exit(re->worst), ERROR_RESTORE_INCOMPLETE,
 			kv_fix(re->worst,
 			       re->force ? "check cairnctl health, then run the restore again with "
 					   "--force, which also overwrites writes made since this "
@@ -570,7 +574,7 @@ static int verdict(struct restore *re)
 		return backup_source_fail(re->chain, re->error, re->feedback);
 	if (re->large)
 		return feedback_fail(
-			re->feedback, CTL_EXIT_FAILED, "CAIRN-0436",
+			re->feedback, CTL_EXIT_FAILED, ERROR_RESTORE_INCOMPLETE,
 			"increase the nodes' log size or memory, then run the restore again with "
 			"--missing",
 			"%" PRIu64

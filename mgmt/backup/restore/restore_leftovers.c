@@ -7,6 +7,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "mgmt/common/error_id.h"
 #include "mgmt/formats/kv_text.h"
 #include "mgmt/kv/kv_scan.h"
 #include "replication/core/crc.h"
@@ -143,7 +144,7 @@ int restore_leftovers_check(const struct restore_leftovers *l, const struct kv_p
 		return CTL_EXIT_OK;
 	if (marker->unwritable)
 		return feedback_fail(
-			pipe->target.feedback, CTL_EXIT_CONFLICT, "CAIRN-0436",
+			pipe->target.feedback, CTL_EXIT_CONFLICT, ERROR_RESTORE_INCOMPLETE,
 			"if no restore from a pipe was interrupted, the listed keys need no "
 			"action. Otherwise, run the restore again with --force if no client has "
 			"written, or compare them with cairnutil get KEY BACKUP",
@@ -157,7 +158,7 @@ int restore_leftovers_check(const struct restore_leftovers *l, const struct kv_p
 		 "client wrote. Once you have checked them, remove the marker key '%s'",
 		 marker->key);
 	return feedback_fail(
-		pipe->target.feedback, CTL_EXIT_CONFLICT, "CAIRN-0436", fix,
+		pipe->target.feedback, CTL_EXIT_CONFLICT, ERROR_RESTORE_INCOMPLETE, fix,
 		"a restore from a pipe was interrupted, so the listed keys may hold half of "
 		"a transaction; they were not overwritten, and all others were restored");
 }

@@ -5,6 +5,7 @@
 #include <sys/random.h>
 
 #include "mgmt/backup/restore/log_end.h"
+#include "mgmt/common/error_id.h"
 #include "mgmt/hosted/service_names.h"
 #include "mgmt/kv/kv_record.h"
 #include "mgmt/kv/log/log_access.h"
@@ -78,7 +79,7 @@ static enum cairn_status write_head(const struct restore_logs *l, struct restore
 static int fail_write(const struct restore_logs *l, const char *what, const char *name,
 		      enum cairn_status status)
 {
-	return feedback_fail(l->pipe->target.feedback, kv_exit(status), "CAIRN-0464",
+	return feedback_fail(l->pipe->target.feedback, kv_exit(status), ERROR_LOG_COPY_INCOMPLETE,
 			     kv_fix(status,
 				    "check cairnctl health, then run the restore again with "
 				    "--missing"),
@@ -418,7 +419,8 @@ static int define_databases(const struct restore_logs *l)
 	}
 	return !rc ? rc
 		   : feedback_fail(
-			     l->pipe->target.feedback, rc, "CAIRN-0482", "see the warnings above",
+			     l->pipe->target.feedback, rc, ERROR_HOSTED_CONFLICT,
+			     "see the warnings above",
 			     "a restored database cannot start, because its name or port is in "
 			     "use or "
 			     "the cluster already has %u",

@@ -8,6 +8,7 @@
 #include "mgmt/backup/destination/source.h"
 #include "mgmt/backup/file/crypt.h"
 #include "mgmt/backup/file/disposable_keys.h"
+#include "mgmt/common/error_id.h"
 #include "mgmt/hosted/hosted_catalog.h"
 #include "mgmt/kv/kv_scan.h"
 #include "replication/core/crc.h"
@@ -27,12 +28,12 @@ int restore_select_prefix(struct restore_selection *l, const char *text, struct 
 	struct restore_selector *s = &l->all[l->count++];
 
 	if (prefix.bytes == 0 || prefix.bytes > sizeof(s->prefix))
-		return feedback_fail(o, CTL_EXIT_USAGE, "CAIRN-0653",
+		return feedback_fail(o, CTL_EXIT_USAGE, ERROR_SELECTION_INVALID,
 				     "to restore all keys, omit --prefix",
 				     "--prefix has %zu bytes, but needs 1 to %zu", prefix.bytes,
 				     sizeof(s->prefix));
 	if (hidden_prefix_bytes(prefix.data, (uint32_t)prefix.bytes) != 0)
-		return feedback_fail(o, CTL_EXIT_USAGE, "CAIRN-0653",
+		return feedback_fail(o, CTL_EXIT_USAGE, ERROR_SELECTION_INVALID,
 				     "use --hosted, or restore the whole backup",
 				     "--prefix '%s' names internal records", text);
 	*s = (struct restore_selector) { text, .bytes = prefix.bytes };
@@ -46,7 +47,7 @@ int restore_select_hosted(struct restore_selection *l, const char *name, struct 
 	struct restore_selector *s = &l->all[l->count++];
 
 	if (!hosted_name_is_valid(name))
-		return feedback_fail(o, CTL_EXIT_USAGE, "CAIRN-0653",
+		return feedback_fail(o, CTL_EXIT_USAGE, ERROR_SELECTION_INVALID,
 				     "cairnctl backups verify lists the databases",
 				     "--hosted '%s' is not the name of a database", name);
 	*s = (struct restore_selector) { name, .is_hosted = true };
@@ -119,7 +120,7 @@ static bool select_record(struct extraction *e, struct backup_record *r)
 
 static int fail_temporary(const struct extraction *e, int error)
 {
-	return feedback_fail(e->feedback, CTL_EXIT_FAILED, "CAIRN-0432",
+	return feedback_fail(e->feedback, CTL_EXIT_FAILED, ERROR_OUTPUT_UNWRITABLE,
 			     "set TMPDIR to a directory with space for the selected data",
 			     "cannot write a temporary file: %s", strerror(-error));
 }
@@ -158,7 +159,8 @@ static int extract(struct extraction *e, struct backup_chain *c, int *ret_fd)
 		return backup_source_fail(c, rc, e->feedback);
 	for (size_t i = 0; i < e->selection->count; i++)
 		if (!e->has_match[i])
-			return feedback_fail(e->feedback, CTL_EXIT_NOT_FOUND, "CAIRN-0653",
+			return feedback_fail(e->feedback, CTL_EXIT_NOT_FOUND,
+					     ERROR_SELECTION_INVALID,
 					     "check the spelling, or choose an earlier backup from "
 					     "cairnctl backups list",
 					     "the backup has no %s '%s'; nothing was restored",

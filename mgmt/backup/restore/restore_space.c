@@ -6,6 +6,7 @@
 
 #include "mgmt/backup/file/disposable_keys.h"
 #include "mgmt/cli/ask.h"
+#include "mgmt/common/error_id.h"
 #include "mgmt/kv/kv_scan.h"
 #include "mgmt/kv/kv_ttl.h"
 #include "mgmt/os/waiter.h"
@@ -123,7 +124,7 @@ static int check_resource(const struct restore_space *s, const json_t *node,
 	snprintf(fix, sizeof(fix), "raise %s with cairnctl config set, then run the restore again",
 		 r->setting);
 	return feedback_fail(
-		s->target->feedback, CTL_EXIT_CONFLICT, "CAIRN-0483", fix,
+		s->target->feedback, CTL_EXIT_CONFLICT, ERROR_HOSTED_DOES_NOT_FIT, fix,
 		"the backup does not fit on %s: hosted databases would reserve %" PRIu64
 		" %s and other data needs %" PRIu64 ", but only %" PRIu64 " are available",
 		ask_text(node, "name", "?"), (hosted + unit - 1) / unit, r->unit,

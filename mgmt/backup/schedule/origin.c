@@ -8,6 +8,7 @@
 #include "mgmt/cli/ask.h"
 #include "mgmt/cli/http_client.h"
 #include "mgmt/common/backup_schedule.h"
+#include "mgmt/common/error_id.h"
 #include "replication/core/crc.h"
 #include "replication/core/release.h"
 
@@ -33,7 +34,7 @@ json_t *backup_origin_query(struct backup_origin *origin, struct feedback *o)
 
 	if (http_client_request(origin->node->control_socket, CTL_PATH_STATUS, false, QUERY_MS,
 				&code, &status, error) != 0)
-		feedback_fail(o, CTL_EXIT_UNREACHABLE, "CAIRN-0942", "start the node",
+		feedback_fail(o, CTL_EXIT_UNREACHABLE, ERROR_BACKUP_NOT_TAKEN, "start the node",
 			      "cannot query the node at '%s': %s", origin->node->control_socket,
 			      error);
 	backup_origin_learn(origin, status);

@@ -18,6 +18,7 @@
 #include "mgmt/cli/ask.h"
 #include "mgmt/common/backup_clock.h"
 #include "mgmt/common/backup_schedule.h"
+#include "mgmt/common/error_id.h"
 #include "mgmt/common/machine.h"
 #include "mgmt/os/clock.h"
 #include "replication/core/crc.h"
@@ -474,7 +475,7 @@ int backup_run_recorder(struct backup_origin *origin, void (*on_report)(json_t *
 	upload_close(&r.upload);
 	close_watch(&r, "", "");
 	cairn_close(r.client);
-	return feedback_fail(o, CTL_EXIT_NOT_FOUND, "CAIRN-0943",
+	return feedback_fail(o, CTL_EXIT_NOT_FOUND, ERROR_SCHEDULE_UNAVAILABLE,
 			     "run cairnctl backups schedule --continuous 10s",
 			     "the schedule is not continuous");
 }

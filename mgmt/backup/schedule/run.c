@@ -10,6 +10,7 @@
 #include "mgmt/backup/take/recording_client.h"
 #include "mgmt/cli/ask.h"
 #include "mgmt/common/backup_clock.h"
+#include "mgmt/common/error_id.h"
 #include "mgmt/os/clock.h"
 
 #define LOCK_NAME   ".redis/backups"
@@ -228,7 +229,7 @@ static int store(struct run *r, struct backup_file *full, int fd, char name[BACK
 		    strcmp(r->store.catalog.files[i].name, name) == 0)
 			return CTL_EXIT_OK;
 	return rc ? rc
-		  : feedback_fail(r->feedback, CTL_EXIT_FAILED, "CAIRN-0940",
+		  : feedback_fail(r->feedback, CTL_EXIT_FAILED, ERROR_DESTINATION_FAILED,
 				  "check the destination's space and permissions",
 				  "'%s': the uploaded file is missing or has the wrong size",
 				  r->store.location);

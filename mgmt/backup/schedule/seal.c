@@ -15,6 +15,7 @@
 #include "mgmt/backup/take/backup_take.h"
 #include "mgmt/cli/ask.h"
 #include "mgmt/common/backup_schedule.h"
+#include "mgmt/common/error_id.h"
 #include "mgmt/os/process.h"
 #include "replication/core/crc.h"
 
@@ -28,7 +29,7 @@ struct seal {
 
 static int fail_age(const struct seal *s, const char *reason)
 {
-	return feedback_fail(s->feedback, CTL_EXIT_FAILED, "CAIRN-0941",
+	return feedback_fail(s->feedback, CTL_EXIT_FAILED, ERROR_BACKUP_ENCRYPTION,
 			     "install the package age, and check the recipients and that TMPDIR "
 			     "(default /var/tmp) has space for the backup",
 			     "cannot encrypt the backup: %.*s", (int)strcspn(reason, "\n"), reason);
@@ -97,7 +98,8 @@ int backup_seal_describe(const struct backup_origin *origin, struct backup_write
 
 	free(text);
 	return !error ? CTL_EXIT_OK
-		      : feedback_fail(o, CTL_EXIT_FAILED, "CAIRN-0432", "check the space in TMPDIR",
+		      : feedback_fail(o, CTL_EXIT_FAILED, ERROR_OUTPUT_UNWRITABLE,
+				      "check the space in TMPDIR",
 				      "cannot store the settings and credentials: %s",
 				      strerror(-error));
 }
@@ -217,11 +219,11 @@ static int take_there(struct seal *s, struct production *p)
 
 	process_release(&export);
 	if (code != 0 && !s->error)
-		return feedback_fail(&p->feedback,
-				     code <= CTL_EXIT_UNKNOWN ? (enum ctl_exit)code
-							      : CTL_EXIT_FAILED,
-				     "CAIRN-0942", "correct any cause shown above, and try again",
-				     "the backup did not complete (status %d)", code);
+		return feedback_fail(
+			&p->feedback,
+			code <= CTL_EXIT_UNKNOWN ? (enum ctl_exit)code : CTL_EXIT_FAILED,
+			ERROR_BACKUP_NOT_TAKEN, "correct any cause shown above, and try again",
+			"the backup did not complete (status %d)", code);
 	return rc < 0 ? backup_source_fail(&c, rc, &p->feedback) : rc;
 }
 
@@ -238,7 +240,7 @@ int backup_seal_full(const struct backup_seal_options *options, struct backup_fi
 		return rc;
 	rc = origin->node ? take_here(&s, &p) : take_there(&s, &p);
 	if (!rc && !s.error && p.cluster != origin->cluster)
-		rc = feedback_fail(&p.feedback, CTL_EXIT_CONFLICT, "CAIRN-0942",
+		rc = feedback_fail(&p.feedback, CTL_EXIT_CONFLICT, ERROR_BACKUP_NOT_TAKEN,
 				   "unset CAIRN_ENDPOINTS there",
 				   "the data came from cluster %016" PRIx64 ", not %016" PRIx64,
 				   p.cluster, origin->cluster);

@@ -3,6 +3,8 @@
 
 #include <stdlib.h>
 
+#include "mgmt/common/error_id.h"
+
 #define PIN_NS	       60000000000ull
 #define ATTEMPTS_MAX   5u
 #define KEY_COST_BYTES 256u /* in the spool, in addition to the value */
@@ -29,15 +31,16 @@ static int fail_end(struct backup_log *l)
 	const struct cairn_log_status *s = cairn_log_status(l->access.log);
 
 	if (s->stop == CAIRN_LOG_DAMAGED)
-		return feedback_fail(l->access.feedback, CTL_EXIT_FAILED, "CAIRN-0464",
+		return feedback_fail(l->access.feedback, CTL_EXIT_FAILED, ERROR_LOG_COPY_INCOMPLETE,
 				     "run cairnctl log repair, or delete the log",
 				     "cannot back up log '%s', because it is damaged",
 				     l->access.name);
 	if (s->stop != CAIRN_LOG_RUNNING || s->error != CAIRN_OK)
 		return log_access_fail(&l->access);
-	return feedback_fail(
-		l->access.feedback, CTL_EXIT_FAILED, "CAIRN-0464", "run the backup again",
-		"cannot back up log '%s', because its takeover does not finish", l->access.name);
+	return feedback_fail(l->access.feedback, CTL_EXIT_FAILED, ERROR_LOG_COPY_INCOMPLETE,
+			     "run the backup again",
+			     "cannot back up log '%s', because its takeover does not finish",
+			     l->access.name);
 }
 
 static uint64_t spool_bytes(const struct clog_range *range)
@@ -125,12 +128,12 @@ static int fail_incomplete(struct backup_log *l)
 	}
 	if (s->trimmed > position)
 		return feedback_fail(
-			l->access.feedback, CTL_EXIT_FAILED, "CAIRN-0464",
+			l->access.feedback, CTL_EXIT_FAILED, ERROR_LOG_COPY_INCOMPLETE,
 			l->is_direct
 				? "set TMPDIR to a directory with space for the whole log"
 				: "run the backup on a node, or when the log gets fewer writes",
 			"log '%s' was trimmed before the backup could copy it", a->name);
-	return feedback_fail(l->access.feedback, CTL_EXIT_FAILED, "CAIRN-0464",
+	return feedback_fail(l->access.feedback, CTL_EXIT_FAILED, ERROR_LOG_COPY_INCOMPLETE,
 			     "run the backup again; if it fails again, run cairnctl log repair",
 			     "keys of log '%s' are missing", a->name);
 }

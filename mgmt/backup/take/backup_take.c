@@ -15,6 +15,7 @@
 #include "mgmt/backup/take/backup_logs.h"
 #include "mgmt/backup/take/backup_txns.h"
 #include "mgmt/backup/take/recording_client.h"
+#include "mgmt/common/error_id.h"
 #include "mgmt/kv/kv_record.h"
 #include "mgmt/kv/kv_scan.h"
 #include "mgmt/kv/kv_ttl.h"
@@ -234,7 +235,7 @@ static int load_base(struct backup *b, const char *since)
 	int rc = backup_set_init(&b->before);
 
 	if (rc)
-		return feedback_fail(b->feedback, CTL_EXIT_FAILED, "CAIRN-0422", NULL, "%s",
+		return feedback_fail(b->feedback, CTL_EXIT_FAILED, ERROR_OUT_OF_MEMORY, NULL, "%s",
 				     strerror(-rc));
 	rc = read_base(b, since, &cluster);
 	b->after = b->base;
@@ -255,7 +256,7 @@ static int load_base(struct backup *b, const char *since)
 static int fail_file(const struct backup *b, int error)
 {
 	return feedback_fail(b->feedback, error == -EACCES ? CTL_EXIT_DENIED : CTL_EXIT_FAILED,
-			     "CAIRN-0432",
+			     ERROR_OUTPUT_UNWRITABLE,
 			     "specify a file in a writable directory with enough free space",
 			     "'%s': %s", b->options->name, strerror(-error));
 }

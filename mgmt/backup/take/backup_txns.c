@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "mgmt/backup/file/disposable_keys.h"
+#include "mgmt/common/error_id.h"
 #include "mgmt/kv/kv_record.h"
 #include "mgmt/kv/kv_scan.h"
 #include "mgmt/kv/kv_ttl.h"
@@ -125,7 +126,7 @@ static int flush_spool(struct backup_txns *t, bool last)
 	}
 	if (rc >= 0)
 		return CTL_EXIT_OK;
-	return feedback_fail(t->feedback, CTL_EXIT_FAILED, "CAIRN-0432",
+	return feedback_fail(t->feedback, CTL_EXIT_FAILED, ERROR_OUTPUT_UNWRITABLE,
 			     "set TMPDIR to another directory",
 			     "cannot read the backup's temporary file: %s", strerror(-rc));
 }
@@ -229,7 +230,7 @@ static int compare_all(struct backup_txns *t)
 	}
 	backup_set_free(&held);
 	if (rc || t->journal.error)
-		return feedback_fail(t->feedback, CTL_EXIT_FAILED, "CAIRN-0432",
+		return feedback_fail(t->feedback, CTL_EXIT_FAILED, ERROR_OUTPUT_UNWRITABLE,
 				     FIX_TMPDIR ", then retry",
 				     "cannot resume the backup from its temporary list of keys: %s",
 				     strerror(rc ? -rc : -t->journal.error));
@@ -254,7 +255,7 @@ static int overflow(struct backup_txns *t, const struct backup_record *r)
 	t->overflow_bytes += t->file->written - start;
 	if (t->overflow_bytes <= OVERFLOW_FACTOR * t->data_bytes + OVERFLOW_EXTRA)
 		return CTL_EXIT_OK;
-	return feedback_fail(t->feedback, CTL_EXIT_FAILED, "CAIRN-0432",
+	return feedback_fail(t->feedback, CTL_EXIT_FAILED, ERROR_OUTPUT_UNWRITABLE,
 			     FIX_TMPDIR ", or use a faster destination",
 			     "clients change values faster than the output accepts them, and "
 			     "they do not fit in the %" PRIu64 " MiB of temporary space",
@@ -358,7 +359,7 @@ int backup_txns_begin(struct backup_txns *t)
 	if (!rc)
 		rc = backup_watch_start(&t->watch);
 	if (rc)
-		return feedback_fail(t->feedback, CTL_EXIT_FAILED, "CAIRN-0422", NULL, "%s",
+		return feedback_fail(t->feedback, CTL_EXIT_FAILED, ERROR_OUT_OF_MEMORY, NULL, "%s",
 				     strerror(-rc));
 	backup_journal_open(&t->journal, backup_spool_temporary(&t->spool));
 	rc = open_watch(t, t->wants_cut);
@@ -475,7 +476,7 @@ static int converge(struct backup_txns *t)
 	}
 	return t->file_error
 		       ? CTL_EXIT_OK
-		       : feedback_fail(t->feedback, kv_exit(CAIRN_BUSY), "CAIRN-0430",
+		       : feedback_fail(t->feedback, kv_exit(CAIRN_BUSY), ERROR_SCAN_INCOMPLETE,
 				       "run the backup on a node, or under less load",
 				       "transactions changed keys faster than the backup could "
 				       "copy them");

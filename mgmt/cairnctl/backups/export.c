@@ -12,13 +12,15 @@
 #include "mgmt/cairnctl/backups/backups_priv.h"
 #include "mgmt/cli/ask.h"
 #include "mgmt/cli/user.h"
+#include "mgmt/common/error_id.h"
 #include "mgmt/kv/kv_signal.h"
 
 static struct backup_output output; /* static because the signal handler deletes the file */
 
 static int fail_file(const char *path, int error)
 {
-	return output_fail(error == -EACCES ? CTL_EXIT_DENIED : CTL_EXIT_FAILED, "CAIRN-0432",
+	return output_fail(error == -EACCES ? CTL_EXIT_DENIED : CTL_EXIT_FAILED,
+			   ERROR_OUTPUT_UNWRITABLE,
 			   "specify a file in a writable directory with enough free space",
 			   "'%s': %s", path, strerror(-error));
 }
@@ -45,17 +47,19 @@ static int open_file(const char *path, FILE **ret_out)
 	if (strcmp(path, "-") == 0) {
 		*ret_out = stdout;
 		return user_is_terminal(STDOUT_FILENO)
-			       ? output_fail(CTL_EXIT_USAGE, "CAIRN-0432", "add > FILE",
+			       ? output_fail(CTL_EXIT_USAGE, ERROR_OUTPUT_UNWRITABLE, "add > FILE",
 					     "refusing to write a binary backup to a terminal")
 			       : CTL_EXIT_OK;
 	}
 	rc = create_partial(path);
 	*ret_out = output.file;
 	if (rc == -EEXIST)
-		return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0431", "choose a different file name",
+		return output_fail(CTL_EXIT_CONFLICT, ERROR_OUTPUT_EXISTS,
+				   "choose a different file name",
 				   "'%s' already exists and was not overwritten", output.path);
 	if (rc == -EBUSY)
-		return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0431", "choose a different file name",
+		return output_fail(CTL_EXIT_CONFLICT, ERROR_OUTPUT_EXISTS,
+				   "choose a different file name",
 				   "another backup is being written to '%s'", path);
 	if (rc)
 		return fail_file(path, rc);
@@ -72,7 +76,7 @@ static int keep_file(const char *path)
 	kv_signal_release();
 	rc = backup_output_keep(&output);
 	if (rc == -EEXIST)
-		return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0431", "rename it",
+		return output_fail(CTL_EXIT_CONFLICT, ERROR_OUTPUT_EXISTS, "rename it",
 				   "another process created '%s' in the meantime; the complete "
 				   "backup was saved as '%s'",
 				   path, output.path);
@@ -124,7 +128,7 @@ static int export_next(const struct ctl_call *call, const struct backup_take_opt
 
 	if (args_option(call, "since") || strcmp(directory, "-") == 0)
 		return output_fail(
-			CTL_EXIT_USAGE, "CAIRN-0438",
+			CTL_EXIT_USAGE, ERROR_KEEP_INVALID,
 			"use cairnctl backups export --keep N DIRECTORY, which chooses the base "
 			"automatically",
 			"--keep requires a directory and cannot be combined with --since");

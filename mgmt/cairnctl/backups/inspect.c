@@ -15,6 +15,7 @@
 #include "mgmt/cli/backup_argument.h"
 #include "mgmt/cli/pool.h"
 #include "mgmt/common/backup_schedule.h"
+#include "mgmt/common/error_id.h"
 #include "mgmt/hosted/hosted_catalog.h"
 #include "mgmt/kv/log/log_access.h"
 
@@ -47,7 +48,7 @@ static int check_destination(const char *destination)
 	if (backups_is_readable_here(destination))
 		return CTL_EXIT_OK;
 	return output_fail(
-		CTL_EXIT_NOT_FOUND, "CAIRN-0940",
+		CTL_EXIT_NOT_FOUND, ERROR_DESTINATION_FAILED,
 		"mount it, or pass the directory or REMOTE:PATH that reaches it from here",
 		"this machine cannot read the schedule's destination, '%s'", destination);
 }
@@ -232,7 +233,7 @@ int backups_list(const struct ctl_call *call)
 	if (s.stranger[0])
 		output_note("warning: '%s' is not listed, because it was renamed", s.stranger);
 	if (!rc && !has_export && !backup_catalog_last(&s.catalog, cluster))
-		rc = output_fail(CTL_EXIT_NOT_FOUND, "CAIRN-0433",
+		rc = output_fail(CTL_EXIT_NOT_FOUND, ERROR_BACKUP_INVALID,
 				 "check the destination in cairnctl backups status",
 				 "'%s' contains no complete backup%s", s.location,
 				 cluster ? " of this cluster" : "");
@@ -312,7 +313,8 @@ int backups_verify(const struct ctl_call *call)
 	if (!rc)
 		rc = backup_argument_open(&c, &source, 1, true);
 	if (!rc && backup_argument_fetched()->is_broken)
-		rc = output_fail(CTL_EXIT_FAILED, "CAIRN-0681", "run cairnctl backups take",
+		rc = output_fail(CTL_EXIT_FAILED, ERROR_BACKUP_DELTA_BROKEN,
+				 "run cairnctl backups take",
 				 "a file of the continuous backup is missing or damaged");
 	if (!rc) {
 		rc = backup_chain_check(&c);

@@ -10,6 +10,7 @@
 #include "mgmt/cli/chosen.h"
 #include "mgmt/cli/ssh.h"
 #include "mgmt/common/backup_clock.h"
+#include "mgmt/common/error_id.h"
 #include "mgmt/kv/kv_endpoints.h"
 
 static int fail_step(const json_t *response, struct feedback *o)
@@ -36,7 +37,7 @@ int backups_confirm_schedule(const char *config, const json_t *schedule, struct 
 	if (shared_config_is_applied(&m.config, &shared, BACKUP_SCHEDULE_FILE) &&
 	    json_equal(schedule, pool_keep(backup_origin_schedule(config))))
 		return CTL_EXIT_OK;
-	return feedback_fail(o, CTL_EXIT_CONFLICT, "CAIRN-0951", "check cairnctl health",
+	return feedback_fail(o, CTL_EXIT_CONFLICT, ERROR_SHARED_CHANGED, "check cairnctl health",
 			     "the cluster has a newer schedule than this node");
 }
 
@@ -134,7 +135,7 @@ int backups_run(const struct ctl_call *call)
 	struct feedback *o = output_feedback();
 	struct backup_origin origin;
 	int rc = schedule ? backups_open_node(config, &origin)
-			  : output_fail(CTL_EXIT_NOT_FOUND, "CAIRN-0943",
+			  : output_fail(CTL_EXIT_NOT_FOUND, ERROR_SCHEDULE_UNAVAILABLE,
 					"run cairnctl backups schedule",
 					"the node has no readable schedule");
 

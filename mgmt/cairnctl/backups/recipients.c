@@ -7,11 +7,12 @@
 #include "mgmt/backup/file/crypt.h"
 #include "mgmt/cairnctl/backups/backups_priv.h"
 #include "mgmt/cli/pool.h"
+#include "mgmt/common/error_id.h"
 #include "mgmt/os/file.h"
 
 static int fail_key(const char *text)
 {
-	return output_fail(CTL_EXIT_FAILED, "CAIRN-0941",
+	return output_fail(CTL_EXIT_FAILED, ERROR_BACKUP_ENCRYPTION,
 			   "install the package age, and check that file or pass --recipient",
 			   "the backup key %s: %s", backup_crypt_key_path(), text);
 }
@@ -105,20 +106,20 @@ static int apply_options(const struct ctl_call *call, json_t *recipients)
 		const char *name = call->option[i]->name, *key = call->value[i];
 
 		if (strcmp(name, "recipient") == 0 && strcasestr(key, "AGE-SECRET-KEY-"))
-			return output_fail(CTL_EXIT_USAGE, "CAIRN-0651",
+			return output_fail(CTL_EXIT_USAGE, ERROR_RECIPIENT_INVALID,
 					   "pass the output of age-keygen -y FILE",
 					   "--recipient is a private key");
 		if (strcmp(name, "recipient") == 0 && find(recipients, key) == SIZE_MAX)
 			json_array_append_new(recipients, json_string(key));
 		if (strcmp(name, "remove-recipient") == 0 &&
 		    json_array_remove(recipients, find(recipients, key)) != 0)
-			return output_fail(CTL_EXIT_NOT_FOUND, "CAIRN-0651",
+			return output_fail(CTL_EXIT_NOT_FOUND, ERROR_RECIPIENT_INVALID,
 					   pool_text("choose from %s", pool_dump(recipients)),
 					   "'%s' is not a recipient", key);
 	}
 	if (json_array_size(recipients) == 0 ||
 	    json_array_size(recipients) > BACKUPS_RECIPIENTS_MAX)
-		return output_fail(CTL_EXIT_USAGE, "CAIRN-0651",
+		return output_fail(CTL_EXIT_USAGE, ERROR_RECIPIENT_INVALID,
 				   "use --recipient together with --remove-recipient",
 				   "the backups would have %zu recipients, but need 1 to %u",
 				   json_array_size(recipients), BACKUPS_RECIPIENTS_MAX);
@@ -151,7 +152,7 @@ int backups_edit_recipients(const struct ctl_call *call, bool replaces, json_t *
 static int fail_other_key(const char *destination)
 {
 	return output_fail(
-		CTL_EXIT_CONFLICT, "CAIRN-0652",
+		CTL_EXIT_CONFLICT, ERROR_BACKUP_KEY_DIFFERS,
 		"put their key there, or pass its public key as --recipient. If the key is lost, "
 		"create one with age-keygen and pass that",
 		"'%s' has backups of this cluster, but the backup key %s %s; nothing was changed",

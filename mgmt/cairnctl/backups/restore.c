@@ -11,6 +11,7 @@
 #include "mgmt/cairnctl/backups/selection/selection.h"
 #include "mgmt/cli/ask.h"
 #include "mgmt/cli/backup_argument.h"
+#include "mgmt/common/error_id.h"
 #include "mgmt/kv/kv_print.h"
 #include "mgmt/kv/kv_signal.h"
 
@@ -69,7 +70,7 @@ static int open_cluster(const struct ctl_call *call, uint64_t cluster)
 	const char *id = ask_text(json_object_get(pool_keep(answer), CTL_FIELD_CLUSTER), "id", "");
 
 	if (!rc && strtoull(id, NULL, 16) != cluster)
-		rc = output_fail(CTL_EXIT_UNREACHABLE, "CAIRN-0603", NULL,
+		rc = output_fail(CTL_EXIT_UNREACHABLE, ERROR_NO_CLUSTER_STATE, NULL,
 				 "the local node belongs to another cluster, %s", id);
 	if (!rc)
 		rc = ask_command(call, answer, "verb=open");

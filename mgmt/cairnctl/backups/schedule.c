@@ -15,6 +15,7 @@
 #include "mgmt/cli/ask.h"
 #include "mgmt/cli/pool.h"
 #include "mgmt/common/backup_schedule.h"
+#include "mgmt/common/error_id.h"
 #include "mgmt/lab/lab_state.h"
 #include "mgmt/os/file.h"
 #include "mgmt/os/waiter.h"
@@ -90,7 +91,8 @@ static int check_rehearsal(const struct nodes *n, const json_t *stored, const js
 	int rc = backup_store_list(&s);
 
 	if (!rc && backup_catalog_count(&s.catalog, n->rehearsed) != 0)
-		rc = output_fail(CTL_EXIT_CONFLICT, "CAIRN-0943", "choose an empty destination",
+		rc = output_fail(CTL_EXIT_CONFLICT, ERROR_SCHEDULE_UNAVAILABLE,
+				 "choose an empty destination",
 				 "this lab has the ID of the cluster that it was restored from, so "
 				 "its backups would replace those in '%s'",
 				 s.location);
@@ -122,8 +124,8 @@ static int choose_node(struct nodes *n)
 			best = i;
 	}
 	if (best == n->at.count)
-		return output_fail(CTL_EXIT_UNREACHABLE, "CAIRN-0942", "run cairnctl status",
-				   "no data node is serving");
+		return output_fail(CTL_EXIT_UNREACHABLE, ERROR_BACKUP_NOT_TAKEN,
+				   "run cairnctl status", "no data node is serving");
 	n->at.sockets = pool_keep(json_pack("[O]", json_array_get(n->at.sockets, best)));
 	n->at.hosts[0] = n->at.hosts[best];
 	n->status = json_array_get(answers, best);
@@ -143,9 +145,10 @@ static int step(struct nodes *n, const char *verb, json_t *schedule)
 		const char *cluster = ask_text(n->at.hosts[i].response, "cluster", "");
 
 		if (is_foreign(cluster, ask_text(n->at.hosts[0].response, "cluster", "")))
-			return output_fail(
-				CTL_EXIT_CONFLICT, "CAIRN-0932", "correct the context or --hosts",
-				"%s belongs to another cluster, %s", n->at.hosts[i].name, cluster);
+			return output_fail(CTL_EXIT_CONFLICT, ERROR_CONTEXT_UNREACHABLE,
+					   "correct the context or --hosts",
+					   "%s belongs to another cluster, %s", n->at.hosts[i].name,
+					   cluster);
 	}
 	return rc;
 }
@@ -203,7 +206,7 @@ static int mark_destination(struct nodes *n, json_t *schedule)
 	while (!rc && (rc = step(n, "check", schedule)) == CTL_EXIT_OK && find_unmarked(n))
 		if (!waiter_pause(&waiter))
 			return output_fail(
-				CTL_EXIT_CONFLICT, "CAIRN-0943",
+				CTL_EXIT_CONFLICT, ERROR_SCHEDULE_UNAVAILABLE,
 				"mount one share there on every node, or use an rclone remote",
 				"'%s' is not shared: %s does not see a file that %s has created "
 				"there; nothing was changed",
@@ -237,7 +240,8 @@ static int check_schedule(struct nodes *n, json_t *schedule, bool is_named)
 		if (!json_object_get(response, "existing") &&
 		    ask_number(schedule, "continuous_s") != 0)
 			return output_fail(
-				CTL_EXIT_CONFLICT, "CAIRN-0943", "upgrade all nodes first",
+				CTL_EXIT_CONFLICT, ERROR_SCHEDULE_UNAVAILABLE,
+				"upgrade all nodes first",
 				"--continuous needs release 0.5.0, but %s has an earlier one",
 				n->at.hosts[i].name);
 	}
@@ -293,14 +297,16 @@ static int schedule_locally(const struct ctl_call *call, const char *config, jso
 	if (rc)
 		return rc;
 	if (destination[0] != '/' && !backup_store_is_remote(destination))
-		return output_fail(CTL_EXIT_USAGE, "CAIRN-0943", "use REMOTE:PATH or a directory",
+		return output_fail(CTL_EXIT_USAGE, ERROR_SCHEDULE_UNAVAILABLE,
+				   "use REMOTE:PATH or a directory",
 				   "'%s' is neither a remote nor an absolute path", destination);
 	if (!json_object_get(schedule, "recipients"))
-		return output_fail(CTL_EXIT_USAGE, "CAIRN-0943",
+		return output_fail(CTL_EXIT_USAGE, ERROR_SCHEDULE_UNAVAILABLE,
 				   "run age-keygen on another machine, and pass its public key",
 				   "--config needs --recipient");
 	if (call->argument_count == 0 && json_object_get(previous, "rclone"))
-		return output_fail(CTL_EXIT_USAGE, "CAIRN-0943", "use a context or --hosts instead",
+		return output_fail(CTL_EXIT_USAGE, ERROR_SCHEDULE_UNAVAILABLE,
+				   "use a context or --hosts instead",
 				   "--config would change the cluster's schedule on only one node");
 	if (json_object_del(schedule, "rclone") == 0)
 		output_note("warning: the other nodes keep the cluster's schedule");
@@ -317,7 +323,7 @@ static int schedule_locally(const struct ctl_call *call, const char *config, jso
 	if (rc == 0)
 		rc = file_replace(path, pool_dump(schedule), options);
 	return rc == 0 ? CTL_EXIT_OK
-		       : output_fail(CTL_EXIT_FAILED, "CAIRN-0925", "check --config",
+		       : output_fail(CTL_EXIT_FAILED, ERROR_HOST_SETUP_FAILED, "check --config",
 				     "cannot store the schedule next to '%s': %s", config,
 				     strerror(-rc));
 }
@@ -422,8 +428,9 @@ static int take_scheduled(const struct ctl_call *call)
 
 	for (size_t i = 0; i < ARRAY_LEN(own); i++)
 		if (args_option(call, own[i]))
-			return output_fail(CTL_EXIT_USAGE, "CAIRN-0943", "omit it, or add one",
-					   "--%s needs a destination", own[i]);
+			return output_fail(CTL_EXIT_USAGE, ERROR_SCHEDULE_UNAVAILABLE,
+					   "omit it, or add one", "--%s needs a destination",
+					   own[i]);
 	if (args_option(call, "config"))
 		return take_locally(args_option(call, "config"));
 	rc = find_nodes(call, &n);

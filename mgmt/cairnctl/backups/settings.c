@@ -12,6 +12,7 @@
 #include "mgmt/cli/change.h"
 #include "mgmt/cli/pool.h"
 #include "mgmt/cli/user.h"
+#include "mgmt/common/error_id.h"
 #include "mgmt/os/saved_text.h"
 
 #define SECOND_NS    1000000000ull
@@ -26,7 +27,7 @@ void backups_set_number(json_t *schedule, const char *name, uint64_t value)
 
 int backups_fail_unscheduled(void)
 {
-	return output_fail(CTL_EXIT_NOT_FOUND, "CAIRN-0943",
+	return output_fail(CTL_EXIT_NOT_FOUND, ERROR_SCHEDULE_UNAVAILABLE,
 			   "specify a destination, or run cairnctl backups schedule",
 			   "no backups are scheduled");
 }
@@ -66,7 +67,7 @@ static int read_times(const struct ctl_call *call, const json_t *previous, json_
 			       &every_ns);
 
 	if (!rc && (!rest || *rest))
-		return output_fail(CTL_EXIT_USAGE, "CAIRN-0706", NULL,
+		return output_fail(CTL_EXIT_USAGE, ERROR_VALUE_INVALID, NULL,
 				   "--at '%s': expected a time in UTC, from 00:00 to 23:59", at);
 	backups_set_number(schedule, "every_s", every_ns / SECOND_NS);
 	backups_set_number(schedule, "at_s",
@@ -86,7 +87,7 @@ static int read_continuous(const struct ctl_call *call, json_t *schedule)
 	if (strcmp(text, "off") == 0 || strcmp(text, "0") == 0)
 		return CTL_EXIT_OK;
 	if (!args_time(text, &ns) || ns < SECOND_NS || ns > 3600 * SECOND_NS)
-		return output_fail(CTL_EXIT_USAGE, "CAIRN-0706", NULL,
+		return output_fail(CTL_EXIT_USAGE, ERROR_VALUE_INVALID, NULL,
 				   "--continuous '%s': expected an interval from 1s to 1h, or off",
 				   text);
 	backups_set_number(schedule, "continuous_s", ns / SECOND_NS);
@@ -107,7 +108,7 @@ static int read_destination(const char *argument, json_t *schedule)
 		flaw = "starts with a character that only a shell expands";
 	if (!flaw && json_object_set_new(schedule, "destination", json_string(text)) != 0)
 		flaw = "is not in UTF-8";
-	return flaw ? output_fail(CTL_EXIT_USAGE, "CAIRN-0943",
+	return flaw ? output_fail(CTL_EXIT_USAGE, ERROR_SCHEDULE_UNAVAILABLE,
 				  "use REMOTE:PATH or a directory's full path",
 				  "the destination '%s' %s", argument, flaw)
 		    : CTL_EXIT_OK;
@@ -132,7 +133,7 @@ int backups_read_options(const struct ctl_call *call, const json_t *previous, js
 	backups_set_number(schedule, "rate", rate);
 	if (call->argument_count == 0)
 		return previous ? CTL_EXIT_OK
-				: output_fail(CTL_EXIT_USAGE, "CAIRN-0943",
+				: output_fail(CTL_EXIT_USAGE, ERROR_SCHEDULE_UNAVAILABLE,
 					      "add REMOTE:PATH or a directory",
 					      "the first schedule needs a destination");
 	return read_destination(call->argument[0], schedule);
@@ -184,7 +185,7 @@ int backups_read_rclone(json_t *schedule)
 		return CTL_EXIT_OK;
 	if (!backup_store_is_remote(destination) || !name[0] || strchr(name, ','))
 		return output_fail(
-			CTL_EXIT_USAGE, "CAIRN-0943",
+			CTL_EXIT_USAGE, ERROR_SCHEDULE_UNAVAILABLE,
 			"use REMOTE:PATH with a remote from rclone config, or a directory "
 			"that every node mounts",
 			"'%s' is neither a named remote nor an absolute path", name);
@@ -192,7 +193,7 @@ int backups_read_rclone(json_t *schedule)
 	json_t *remotes = pool_keep(json_loads(c.output, 0, NULL));
 
 	if (code != 0 || !json_object_get(remotes, name))
-		return output_fail(CTL_EXIT_USAGE, "CAIRN-0943",
+		return output_fail(CTL_EXIT_USAGE, ERROR_SCHEDULE_UNAVAILABLE,
 				   "install rclone on this machine, and create the remote with: "
 				   "rclone config",
 				   "rclone's configuration file has no remote '%s'", name);
@@ -260,7 +261,7 @@ int backups_review(const struct ctl_call *call, const json_t *sockets, const jso
 
 	if (deletes && !args_option(call, "keep"))
 		return output_fail(
-			CTL_EXIT_CONFLICT, "CAIRN-0650",
+			CTL_EXIT_CONFLICT, ERROR_RETENTION_TOO_SHORT,
 			"pass --keep with the number of backups to retain",
 			"'%s' has %" PRIu64
 			" backups of this cluster, but the schedule would retain only %" PRIu64

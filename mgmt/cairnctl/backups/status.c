@@ -5,6 +5,7 @@
 #include "mgmt/cli/ask.h"
 #include "mgmt/cli/pool.h"
 #include "mgmt/common/backup_schedule.h"
+#include "mgmt/common/error_id.h"
 #include "mgmt/os/waiter.h"
 
 #define POLL_MS 250u
@@ -17,7 +18,7 @@ static const char *node_name(const json_t *answer)
 
 static int fail_node(const json_t *answer, const char *text)
 {
-	return output_fail(CTL_EXIT_FAILED, "CAIRN-0944",
+	return output_fail(CTL_EXIT_FAILED, ERROR_SCHEDULE_UNHEALTHY,
 			   "correct the cause, then run: cairnctl backups take", "%s: %s",
 			   node_name(answer), text);
 }
@@ -59,7 +60,7 @@ int backups_await(const json_t *sockets, uint64_t requested_s, uint64_t wait_ms)
 		json_decref(answers);
 	}
 	return rc >= 0 ? rc
-		       : output_fail(CTL_EXIT_UNKNOWN, "CAIRN-0944",
+		       : output_fail(CTL_EXIT_UNKNOWN, ERROR_SCHEDULE_UNHEALTHY,
 				     "check later with: cairnctl backups status",
 				     "the backup has not finished within --wait, and continues");
 }
@@ -116,10 +117,10 @@ static int judge(const json_t *answers)
 	warn_of_snapshot(newest);
 	if (!rc && scheduled && !is_active)
 		return output_fail(
-			CTL_EXIT_FAILED, "CAIRN-0944", "run cairnctl health",
+			CTL_EXIT_FAILED, ERROR_SCHEDULE_UNHEALTHY, "run cairnctl health",
 			"the backups are paused, because no node that has responded is serving");
 	return scheduled ? rc
-			 : output_fail(CTL_EXIT_NOT_FOUND, "CAIRN-0943",
+			 : output_fail(CTL_EXIT_NOT_FOUND, ERROR_SCHEDULE_UNAVAILABLE,
 				       "run cairnctl backups schedule", "no backups are scheduled");
 }
 

@@ -15,6 +15,7 @@
 #include "mgmt/cli/chosen.h"
 #include "mgmt/cli/pool.h"
 #include "mgmt/cli/user.h"
+#include "mgmt/common/error_id.h"
 #include "mgmt/kv/kv_endpoints.h"
 #include "mgmt/os/process.h"
 #include "replication/core/base.h"
@@ -87,7 +88,7 @@ static int receive_credential(void)
 	int fd = text ? memfd_create("credential", MFD_CLOEXEC) : -1;
 
 	if (fd < 0 || fchmod(fd, 0600) < 0 || dprintf(fd, "%s", text) < 0)
-		return output_fail(CTL_EXIT_FAILED, "CAIRN-0914", NULL,
+		return output_fail(CTL_EXIT_FAILED, ERROR_BENCH_MISSING, NULL,
 				   "cannot read the credential: %s", strerror(errno));
 	chosen_cluster()->credential = pool_text("/proc/%d/fd/%d", (int)getpid(), fd);
 	return CTL_EXIT_OK;
@@ -164,7 +165,7 @@ int bench_start(const struct ctl_call *call)
 
 	/* A restricted SSH key cannot pass --endpoints. */
 	if (args_option(call, "device") && !named)
-		return output_fail(CTL_EXIT_USAGE, "CAIRN-1090", NULL,
+		return output_fail(CTL_EXIT_USAGE, ERROR_REPORT_USAGE, NULL,
 				   "--device needs --endpoints");
 	if (endpoints && *endpoints)
 		kv_endpoints_preset(endpoints);
@@ -180,13 +181,13 @@ int bench_start(const struct ctl_call *call)
 
 	if (status == -ENOENT || status == -EACCES ||
 	    (status >= 0 && process_exit_code(status) == EXIT_NOT_STARTED))
-		return output_fail(CTL_EXIT_FAILED, "CAIRN-0914", "install the package cairn-lab",
-				   "cannot run '%s'", c.program);
+		return output_fail(CTL_EXIT_FAILED, ERROR_BENCH_MISSING,
+				   "install the package cairn-lab", "cannot run '%s'", c.program);
 	if (status < 0)
-		return output_fail(CTL_EXIT_FAILED, "CAIRN-0914", NULL,
+		return output_fail(CTL_EXIT_FAILED, ERROR_BENCH_MISSING, NULL,
 				   "cannot run cairn-bench: %s", strerror(-status));
 	if (WIFSIGNALED(status))
-		return output_fail(CTL_EXIT_FAILED, "CAIRN-0914",
+		return output_fail(CTL_EXIT_FAILED, ERROR_BENCH_MISSING,
 				   "if memory ran out, reduce --secs, --keys or the rate",
 				   "cairn-bench was terminated by signal %d", WTERMSIG(status));
 	return WEXITSTATUS(status) != 0 ? WEXITSTATUS(status) : output_flush();

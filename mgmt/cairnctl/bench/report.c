@@ -13,6 +13,7 @@
 #include "mgmt/cli/chosen.h"
 #include "mgmt/cli/hosts.h"
 #include "mgmt/cli/lab_file.h"
+#include "mgmt/common/error_id.h"
 #include "mgmt/common/version.h"
 #include "mgmt/kv/kv_endpoints.h"
 #include "mgmt/kv/kv_signal.h"
@@ -45,11 +46,11 @@ static int read_clients(struct report *r)
 
 	r->client_count = json_array_size(hosts);
 	if (list && (r->client_count == 0 || r->client_count > REPORT_CLIENTS_MAX))
-		return output_fail(CTL_EXIT_USAGE, "CAIRN-1090", "pass a list such as root@a,local",
-				   "--clients '%s': expected 1 to %u machines", list,
-				   REPORT_CLIENTS_MAX);
+		return output_fail(
+			CTL_EXIT_USAGE, ERROR_REPORT_USAGE, "pass a list such as root@a,local",
+			"--clients '%s': expected 1 to %u machines", list, REPORT_CLIENTS_MAX);
 	if ((device && !list) || json_array_size(addresses) != (device ? r->client_count : 0))
-		return output_fail(CTL_EXIT_USAGE, "CAIRN-1090",
+		return output_fail(CTL_EXIT_USAGE, ERROR_REPORT_USAGE,
 				   "pass all three, or omit --device and --addresses",
 				   "--device needs --clients, and one of --addresses for each");
 	for (size_t i = 0; i < r->client_count; i++) {
@@ -95,8 +96,9 @@ static int write_file(const char *name, const char *extension, const char *text)
 	int rc = file_replace(path, text ? text : "", (struct file_options) { .exclusive = true });
 
 	if (rc < 0)
-		return output_fail(CTL_EXIT_FAILED, "CAIRN-1090", "choose another name with --save",
-				   "cannot create '%s': %s", path, strerror(-rc));
+		return output_fail(CTL_EXIT_FAILED, ERROR_REPORT_USAGE,
+				   "choose another name with --save", "cannot create '%s': %s",
+				   path, strerror(-rc));
 	if (!text)
 		unlink(path);
 	return CTL_EXIT_OK;
@@ -141,13 +143,13 @@ static int check_nodes(const struct report *r)
 
 		if (trouble ||
 		    strcmp(cluster_text(status, "id"), cluster_text(r->status, "id")) != 0)
-			return output_fail(CTL_EXIT_UNREACHABLE, "CAIRN-1091", "cairnctl status",
-					   "%s: %s",
+			return output_fail(CTL_EXIT_UNREACHABLE, ERROR_REPORT_NOT_READY,
+					   "cairnctl status", "%s: %s",
 					   hosts_name(socket) ? hosts_name(socket) : socket,
 					   trouble ? trouble : "it is not a node of this cluster");
 	}
 	if (strcmp(state, CTL_CLUSTER_HEALTHY) != 0 && strcmp(state, CTL_CLUSTER_WARNINGS) != 0)
-		return output_fail(CTL_EXIT_CONFLICT, "CAIRN-1091", "cairnctl health",
+		return output_fail(CTL_EXIT_CONFLICT, ERROR_REPORT_NOT_READY, "cairnctl health",
 				   "the cluster is %s; nothing was measured", state);
 	return CTL_EXIT_OK;
 }
@@ -168,7 +170,7 @@ static int check_space(const struct report *r)
 
 		if (resource(r, names[i]) &&
 		    2 * needed > ask_number(resource(r, names[i]), "available"))
-			return output_fail(CTL_EXIT_CONFLICT, "CAIRN-1091",
+			return output_fail(CTL_EXIT_CONFLICT, ERROR_REPORT_NOT_READY,
 					   "lower --keys or --value",
 					   "%" PRIu64 " keys of %" PRIu64
 					   " bytes need over half of the free capacity (%s)",
@@ -285,7 +287,7 @@ static int admit_clients(struct report *r)
 	r->may_have_credential = true;
 	r->credential = c.output[0] ? pool_text("%s\n", c.output) : NULL;
 	return code == 0 ? CTL_EXIT_OK
-			 : output_fail(CTL_EXIT_FAILED, "CAIRN-1092", NULL,
+			 : output_fail(CTL_EXIT_FAILED, ERROR_REPORT_FAILED, NULL,
 				       "cannot create the credential '%s':\n%s", r->name, c.errors);
 }
 
@@ -304,7 +306,8 @@ static int undo(const struct report *r, const char *const *words)
 	}
 	for (; *words; words++)
 		cure = pool_text("%s %s", cure, *words);
-	return output_fail(CTL_EXIT_FAILED, "CAIRN-1092", cure, "cannot clean up:\n%s", c.errors);
+	return output_fail(CTL_EXIT_FAILED, ERROR_REPORT_FAILED, cure, "cannot clean up:\n%s",
+			   c.errors);
 }
 
 static int clean_up(const struct report *r)

@@ -7,6 +7,7 @@
 #include "mgmt/cairnctl/provision/step.h"
 #include "mgmt/cli/hosts.h"
 #include "mgmt/cli/members.h"
+#include "mgmt/common/error_id.h"
 #include "mgmt/kv/kv_signal.h"
 #include "mgmt/os/waiter.h"
 
@@ -269,7 +270,7 @@ int report_await_members(struct report *r)
 	waiter.interruptible = true;
 	while (report_lost_member(r))
 		if (!waiter_pause(&waiter))
-			return output_fail(CTL_EXIT_FAILED, "CAIRN-1092", "cairnctl health",
+			return output_fail(CTL_EXIT_FAILED, ERROR_REPORT_FAILED, "cairnctl health",
 					   "a node was excluded, and has not returned");
 	return CTL_EXIT_OK;
 }

@@ -7,6 +7,7 @@
 #include "mgmt/cairnctl/hosted/hosted.h"
 #include "mgmt/cli/ask.h"
 #include "mgmt/cli/http_client.h"
+#include "mgmt/common/error_id.h"
 #include "mgmt/common/problem.h"
 #include "mgmt/formats/kv_text.h"
 #include "mgmt/os/waiter.h"
@@ -71,8 +72,8 @@ static int request(struct run *run, bool post)
 	run->answer = NULL;
 	if (http_client_request(run->socket, CTL_PATH_VERIFY, post, ANSWER_MS, &status,
 				&run->answer, error) < 0)
-		return output_fail(CTL_EXIT_UNREACHABLE, "CAIRN-0602", "cairnctl status",
-				   "cairnd at %s: %s", run->socket, error);
+		return output_fail(CTL_EXIT_UNREACHABLE, ERROR_DAEMON_NO_RESPONSE,
+				   "cairnctl status", "cairnd at %s: %s", run->socket, error);
 	if (status < 400 || is_error(run->answer, PROBLEM_VERIFY_RUNNING))
 		return CTL_EXIT_OK;
 	if (is_error(run->answer, PROBLEM_API_NO_SUCH_PATH))
@@ -90,7 +91,7 @@ static int pause_run(struct run *run)
 
 	if (!waiter_pause(&run->waiter))
 		return output_fail(
-			CTL_EXIT_UNREACHABLE, "CAIRN-0171", "use a longer --timeout",
+			CTL_EXIT_UNREACHABLE, ERROR_VERIFY_INCOMPLETE, "use a longer --timeout",
 			"the comparison did not finish in time; it continues on the node");
 	if (now_ms >= run->progress_ms + PROGRESS_MS) {
 		run->progress_ms = now_ms;

@@ -8,6 +8,7 @@
 #include "mgmt/cli/members.h"
 #include "mgmt/cli/outage.h"
 #include "mgmt/common/backup_schedule.h"
+#include "mgmt/common/error_id.h"
 #include "mgmt/common/problem.h"
 #include "mgmt/kv/kv_signal.h"
 #include "mgmt/os/waiter.h"
@@ -137,7 +138,7 @@ static int enlist(struct restart *r, const json_t *member)
 	if (!socket ||
 	    http_client_request(socket, CTL_PATH_CHECK, false, ANSWER_MS, &status, &body, text) < 0)
 		return output_fail(
-			CTL_EXIT_UNREACHABLE, "CAIRN-0604",
+			CTL_EXIT_UNREACHABLE, ERROR_NODE_NOT_FOUND,
 			"start cairnd, or list all machines with --hosts root@a,root@b,root@c",
 			"cannot reach cairnd on %s; nothing was restarted", name);
 	const json_t *error = json_object_get(body, CTL_FIELD_ERROR);
@@ -145,7 +146,7 @@ static int enlist(struct restart *r, const json_t *member)
 	if (!error)
 		json_array_append_new(r->lock.sockets, json_string(socket));
 	else
-		rc = output_fail(CTL_EXIT_CONFLICT, "CAIRN-0619",
+		rc = output_fail(CTL_EXIT_CONFLICT, ERROR_RESTART_REFUSED,
 				 ask_text(error, CTL_FIELD_CURE, NULL),
 				 "%s could not start again: %s; nothing was restarted", name,
 				 ask_text(error, CTL_FIELD_TEXT, "?"));
@@ -166,11 +167,11 @@ int restart_take_lock(struct restart *r)
 	kv_signal_catch();
 	rc = (r->waits_for_lock ? restart_lock_await : restart_lock_hold)(&r->lock, text);
 	if (rc == CTL_EXIT_CONFLICT)
-		return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0619",
+		return output_fail(CTL_EXIT_CONFLICT, ERROR_RESTART_REFUSED,
 				   problem_default_cure(PROBLEM_RESTART_LOCKED),
 				   "another rolling restart is in progress; nothing was restarted");
 	if (rc)
-		return output_fail(CTL_EXIT_FAILED, "CAIRN-0620",
+		return output_fail(CTL_EXIT_FAILED, ERROR_RESTART_STOPPED,
 				   "check that you can run cairnctl as an operator on every node",
 				   "cannot take the restart lock: %s; nothing was restarted", text);
 	return CTL_EXIT_OK;
@@ -182,7 +183,7 @@ int restart_check(const struct ctl_call *call, struct restart *r)
 
 	restart_refresh(r);
 	if (!restart_all_healthy(r, text))
-		return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0619",
+		return output_fail(CTL_EXIT_CONFLICT, ERROR_RESTART_REFUSED,
 				   "run cairnctl status to see the cause",
 				   "%s; nothing was restarted", text);
 	if (can_spare(r, r->nodes))
@@ -190,14 +191,15 @@ int restart_check(const struct ctl_call *call, struct restart *r)
 	if (r->force)
 		return change_confirm(call, r->plan,
 				      "--force: each restart will interrupt service");
-	return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0619",
+	return output_fail(CTL_EXIT_CONFLICT, ERROR_RESTART_REFUSED,
 			   "add a node, or accept the interruption with --force",
 			   "this cluster cannot serve with one node down; nothing was restarted");
 }
 
 static int fail(const char *name, const char *why)
 {
-	return output_fail(CTL_EXIT_FAILED, "CAIRN-0620", "run cairnctl status for details",
+	return output_fail(CTL_EXIT_FAILED, ERROR_RESTART_STOPPED,
+			   "run cairnctl status for details",
 			   "stopped at %s: %s; no further node was restarted", name, why);
 }
 

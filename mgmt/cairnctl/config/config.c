@@ -11,6 +11,7 @@
 #include "mgmt/cli/ask.h"
 #include "mgmt/cli/user.h"
 #include "mgmt/common/config.h"
+#include "mgmt/common/error_id.h"
 
 #define NAME_BYTES (2 * TOML_NAME_BYTES_MAX + 32)
 
@@ -137,7 +138,7 @@ static int check_names(const struct ctl_call *call, const json_t *nodes)
 			}
 		}
 		if (!found)
-			return output_fail(CTL_EXIT_NOT_FOUND, "CAIRN-0643",
+			return output_fail(CTL_EXIT_NOT_FOUND, ERROR_SETTING_INVALID,
 					   "run cairnctl config get to list all settings",
 					   "there is no setting or section '%s'",
 					   call->argument[a]);
@@ -186,7 +187,7 @@ int config_command_get(const struct ctl_call *call)
 	bool complete = collect(call, sockets, nodes);
 
 	if (json_array_size(nodes) == 0 && only)
-		rc = output_fail(CTL_EXIT_NOT_FOUND, "CAIRN-0604",
+		rc = output_fail(CTL_EXIT_NOT_FOUND, ERROR_NODE_NOT_FOUND,
 				 "check the name, and list that node's machine with --hosts",
 				 "cannot reach a cairnd for node '%s'", only);
 	else
@@ -209,11 +210,11 @@ static int add_setting(json_t *settings, const char *name, json_t *value)
 {
 	if (json_object_get(settings, name)) {
 		json_decref(value);
-		return output_fail(CTL_EXIT_USAGE, "CAIRN-0643", "remove one of them",
+		return output_fail(CTL_EXIT_USAGE, ERROR_SETTING_INVALID, "remove one of them",
 				   "%s appears twice", name);
 	}
 	if (json_object_set_new(settings, name, value) < 0)
-		return output_fail(CTL_EXIT_USAGE, "CAIRN-0643", "use UTF-8",
+		return output_fail(CTL_EXIT_USAGE, ERROR_SETTING_INVALID, "use UTF-8",
 				   "the name or value of %s is not valid text", name);
 	return CTL_EXIT_OK;
 }
@@ -239,7 +240,7 @@ int config_command_set(const struct ctl_call *call)
 		if (equals)
 			rc = add_setting(settings, name, json_string(equals + 1));
 		else
-			rc = output_fail(CTL_EXIT_USAGE, "CAIRN-0643",
+			rc = output_fail(CTL_EXIT_USAGE, ERROR_SETTING_INVALID,
 					 "write SETTING=VALUE, such as memory.value_bytes=1GiB",
 					 "'%s' has no value", word);
 	}
@@ -289,7 +290,7 @@ static int64_t find_peer_id(struct toml_reader reader)
 
 static int fail_file(const char *path, struct toml_pos pos, const char *text)
 {
-	return output_fail(CTL_EXIT_USAGE, "CAIRN-0002",
+	return output_fail(CTL_EXIT_USAGE, ERROR_CONFIG_SYNTAX,
 			   problem_default_cure(PROBLEM_CONFIG_SYNTAX), "%s:%u:%u: %s", path,
 			   pos.line, pos.column, text);
 }
@@ -335,8 +336,8 @@ static int read_file(const char *path, json_t *settings)
 		bytes += n > 0 ? (size_t)n : 0;
 	}
 	if (n != 0)
-		rc = output_fail(CTL_EXIT_USAGE, "CAIRN-0001", "specify a readable TOML file",
-				 "%s: cannot read: %s", path,
+		rc = output_fail(CTL_EXIT_USAGE, ERROR_CONFIG_UNREADABLE,
+				 "specify a readable TOML file", "%s: cannot read: %s", path,
 				 strerror(n < 0 ? user_errno(errno) : EFBIG));
 	else
 		rc = parse_file(path, text, bytes, settings);

@@ -7,6 +7,7 @@
 
 #include "mgmt/cli/ask.h"
 #include "mgmt/cli/hosts.h"
+#include "mgmt/common/error_id.h"
 
 #define ANSWER_MS 20000u /* cairnd syncs several files before it responds */
 
@@ -66,14 +67,14 @@ int config_node_serve(const struct ctl_call *call)
 		body = post_locally(call, json_string_value(json_array_get(sockets, 0)),
 				    call->argument[0], error);
 	else
-		rc = output_fail(CTL_EXIT_USAGE, "CAIRN-0612", "specify --socket",
+		rc = output_fail(CTL_EXIT_USAGE, ERROR_NODE_AMBIGUOUS, "specify --socket",
 				 "several nodes are reachable from this machine");
 	json_decref(sockets);
 	if (rc)
 		return rc;
 	if (!body)
-		return output_fail(CTL_EXIT_UNREACHABLE, "CAIRN-0602", "cairnctl status",
-				   "cairnd: %s", error);
+		return output_fail(CTL_EXIT_UNREACHABLE, ERROR_DAEMON_NO_RESPONSE,
+				   "cairnctl status", "cairnd: %s", error);
 	rc = json_object_get(body, CTL_FIELD_ERROR) ? CTL_EXIT_FAILED : CTL_EXIT_OK;
 	json_dumpf(body, stdout, JSON_INDENT(2) | JSON_ENSURE_ASCII);
 	putchar('\n');

@@ -10,6 +10,7 @@
 #include "mgmt/cli/members.h"
 #include "mgmt/cli/pool.h"
 #include "mgmt/cli/ssh.h"
+#include "mgmt/common/error_id.h"
 #include "mgmt/common/problem.h"
 #include "mgmt/kv/kv_signal.h"
 #include "mgmt/os/waiter.h"
@@ -70,7 +71,7 @@ static bool is_down(const struct target *t)
 
 static int fail_unreachable(const char *name)
 {
-	return output_fail(CTL_EXIT_UNREACHABLE, "CAIRN-0604",
+	return output_fail(CTL_EXIT_UNREACHABLE, ERROR_NODE_NOT_FOUND,
 			   "start cairnd, list all machines with --hosts root@a,root@b,root@c, or "
 			   "select one node with --node",
 			   "cannot reach cairnd on %s" UNCHANGED, name);
@@ -93,7 +94,7 @@ static int choose_targets(struct rollout *o)
 		if (!json_object_get(status, CTL_FIELD_NODE))
 			continue;
 		if (*slot)
-			return output_fail(CTL_EXIT_USAGE, "CAIRN-0612",
+			return output_fail(CTL_EXIT_USAGE, ERROR_NODE_AMBIGUOUS,
 					   "list each machine of one cluster once with --hosts",
 					   "%s and %s have the same node ID" UNCHANGED,
 					   ask_text(*slot, "socket", "?"),
@@ -150,7 +151,7 @@ static int check_absent(const struct rollout *o)
 	json_object_foreach(o->settings, name, value)
 	{
 		if (!shared_settings_is_reloaded(name))
-			return output_fail(CTL_EXIT_UNREACHABLE, "CAIRN-0604",
+			return output_fail(CTL_EXIT_UNREACHABLE, ERROR_NODE_NOT_FOUND,
 					   "start, replace or remove that node first",
 					   "cannot reach cairnd on %s, and %s needs a rolling "
 					   "restart" UNCHANGED,
@@ -178,8 +179,8 @@ static int queue_for_absent(const struct rollout *o)
 
 static int fail_interrupted(void)
 {
-	return output_fail(CTL_EXIT_FAILED, "CAIRN-0642", "run the command again to complete it",
-			   "interrupted by a signal");
+	return output_fail(CTL_EXIT_FAILED, ERROR_ROLLOUT_STOPPED,
+			   "run the command again to complete it", "interrupted by a signal");
 }
 
 static int take_lock(struct rollout *o)
@@ -190,11 +191,11 @@ static int take_lock(struct rollout *o)
 	if (kv_signal_caught())
 		return fail_interrupted();
 	if (rc == CTL_EXIT_CONFLICT)
-		return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0619",
+		return output_fail(CTL_EXIT_CONFLICT, ERROR_RESTART_REFUSED,
 				   problem_default_cure(PROBLEM_RESTART_LOCKED),
 				   "another rolling restart is in progress" UNCHANGED);
 	if (rc)
-		return output_fail(CTL_EXIT_FAILED, "CAIRN-0620",
+		return output_fail(CTL_EXIT_FAILED, ERROR_RESTART_STOPPED,
 				   "check that you can run cairnctl as an operator on every node",
 				   "cannot take the restart lock: %s" UNCHANGED, error);
 	o->has_lock = true;
@@ -211,7 +212,8 @@ static int renew_lock(void *rollout)
 	if (restart_lock_hold(&o->restart.lock, error) != CTL_EXIT_CONFLICT)
 		return CTL_EXIT_OK;
 	o->has_lock = false;
-	return output_fail(CTL_EXIT_FAILED, "CAIRN-0642", "run the command again when it has ended",
+	return output_fail(CTL_EXIT_FAILED, ERROR_ROLLOUT_STOPPED,
+			   "run the command again when it has ended",
 			   "another rolling restart has taken over the lock");
 }
 
@@ -249,7 +251,7 @@ static int await_trial(struct rollout *o, const struct target *t, json_t **ret_t
 			confirm(o, t);
 		json_decref(trial);
 		if (!waiter_pause(&waiter))
-			return output_fail(CTL_EXIT_UNKNOWN, "CAIRN-0642",
+			return output_fail(CTL_EXIT_UNKNOWN, ERROR_ROLLOUT_STOPPED,
 					   "check cairnctl status, then run the command again",
 					   "stopped at %s: %s", t->name, error);
 		rc = renew_lock(o);
@@ -298,15 +300,15 @@ static json_t *post(const struct rollout *o, const struct target *t, const char 
 static int fail_refused(const struct target *t, const json_t *body, const char *outcome)
 {
 	const json_t *error = json_object_get(body, CTL_FIELD_ERROR);
-	const char *id = ask_text(error, CTL_FIELD_ID, "CAIRN-0303");
+	const char *id = ask_text(error, CTL_FIELD_ID, ERROR_API_REFUSED);
 	enum ctl_exit code = strncmp(id, "CAIRN-00", 8) == 0 ? CTL_EXIT_USAGE : CTL_EXIT_CONFLICT;
 
-	if (strcmp(id, "CAIRN-0302") == 0)
-		return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0640",
+	if (strcmp(id, ERROR_API_METHOD) == 0)
+		return output_fail(CTL_EXIT_CONFLICT, ERROR_CONFIG_UNVALIDATED,
 				   "upgrade that node to release 0.3.0 or later",
 				   "cairnd on %s is too old to change its settings%s", t->name,
 				   outcome);
-	return output_fail(strcmp(id, "CAIRN-0310") == 0 ? CTL_EXIT_DENIED : code, id,
+	return output_fail(strcmp(id, ERROR_CONFIG_PRIVILEGED) == 0 ? CTL_EXIT_DENIED : code, id,
 			   ask_text(error, CTL_FIELD_CURE, NULL), "%s: %s%s", t->name,
 			   ask_text(error, CTL_FIELD_TEXT, "refused"), outcome);
 }
@@ -371,14 +373,14 @@ static int check_scope(const struct rollout *o, const struct target *t)
 		bool diverges = one && must_match(name) && !follows;
 
 		if (diverges && !is_in_effect_elsewhere(o, t, name))
-			return output_fail(CTL_EXIT_USAGE, "CAIRN-0641", "omit --node",
+			return output_fail(CTL_EXIT_USAGE, ERROR_CONFIG_WRONG_SCOPE, "omit --node",
 					   "%s would change from %s to %s only on %s, but must be "
 					   "the same on every node" UNCHANGED,
 					   name, ask_text(change, "from", "?"),
 					   ask_text(change, "to", "?"), t->name);
 		if (!one && json_is_string(json_object_get(o->settings, name)) &&
 		    (strcmp(name, "node.name") == 0 || strcmp(name, "net.address") == 0))
-			return output_fail(CTL_EXIT_USAGE, "CAIRN-0641",
+			return output_fail(CTL_EXIT_USAGE, ERROR_CONFIG_WRONG_SCOPE,
 					   "select one node with --node",
 					   "%s must be different on every node" UNCHANGED, name);
 	}
@@ -391,7 +393,7 @@ static int validate(struct rollout *o, struct target *t)
 
 	t->plan = post(o, t, NULL, error);
 	if (!t->plan)
-		return output_fail(CTL_EXIT_UNREACHABLE, "CAIRN-0640",
+		return output_fail(CTL_EXIT_UNREACHABLE, ERROR_CONFIG_UNVALIDATED,
 				   "check that the node runs release 0.3.0 or later, and that you "
 				   "can run cairnctl there as an operator",
 				   "cannot validate the settings on %s: %s" UNCHANGED, t->name,
@@ -426,7 +428,7 @@ static int check_drivers(const struct rollout *o)
 	}
 	if (ignored && !any_used && !args_option(o->call, "force"))
 		return output_fail(
-			CTL_EXIT_CONFLICT, "CAIRN-0159",
+			CTL_EXIT_CONFLICT, ERROR_DRIVER_ARGS,
 			"name the driver that cairnctl nic list shows for the device, or "
 			"keep the value for a later device with --force",
 			"net.driver_args would be ignored, because no node uses %s" UNCHANGED,
@@ -509,7 +511,7 @@ static int begin(struct rollout *o, struct target *t)
 
 	t->pending = false;
 	if (!rc && !body)
-		rc = output_fail(CTL_EXIT_UNKNOWN, "CAIRN-0642", "run the command again",
+		rc = output_fail(CTL_EXIT_UNKNOWN, ERROR_ROLLOUT_STOPPED, "run the command again",
 				 "stopped at %s, which may or may not have the new settings: %s",
 				 t->name, error);
 	else if (json_object_get(body, CTL_FIELD_ERROR))
@@ -528,11 +530,11 @@ static int finish(struct rollout *o, const struct target *t)
 	if (error)
 		rc = output_fail(CTL_EXIT_FAILED, id, ask_text(error, CTL_FIELD_CURE, NULL),
 				 "%s %s: %s", t->name,
-				 strcmp(id, "CAIRN-0309") == 0 ? "rolled back"
-							       : "could not roll back",
+				 strcmp(id, ERROR_CONFIG_ROLLED_BACK) == 0 ? "rolled back"
+									   : "could not roll back",
 				 ask_text(error, CTL_FIELD_TEXT, "?"));
 	else if (!rc && !json_is_true(json_object_get(trial, "started")))
-		rc = output_fail(CTL_EXIT_UNKNOWN, "CAIRN-0642", "run the command again",
+		rc = output_fail(CTL_EXIT_UNKNOWN, ERROR_ROLLOUT_STOPPED, "run the command again",
 				 "stopped at %s, whose cairnd restarted and may have rolled back",
 				 t->name);
 	o->changed += !rc;
@@ -578,7 +580,7 @@ static int await_start(struct rollout *o, const struct target *t)
 
 		if (members_state_is(status, CTL_STATE_FAILED) ||
 		    (starting && !waiter_pause(&waiter)))
-			return output_fail(CTL_EXIT_FAILED, "CAIRN-0642",
+			return output_fail(CTL_EXIT_FAILED, ERROR_ROLLOUT_STOPPED,
 					   "run cairnctl status to see the cause",
 					   "%s has the new settings, but is still %s", t->name,
 					   state);

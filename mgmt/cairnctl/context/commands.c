@@ -14,6 +14,7 @@
 #include "mgmt/cli/pool.h"
 #include "mgmt/cli/ssh.h"
 #include "mgmt/cli/user.h"
+#include "mgmt/common/error_id.h"
 #include "mgmt/os/saved_text.h"
 
 int context_command_list(const struct ctl_call *call)
@@ -71,10 +72,11 @@ static int read_file(const char *path, const char **ret_text)
 
 	*ret_text = "";
 	if (!text)
-		return output_fail(CTL_EXIT_NOT_FOUND, "CAIRN-0930", "specify a readable file",
-				   "cannot read '%s': %s", path, strerror(errno));
+		return output_fail(CTL_EXIT_NOT_FOUND, ERROR_CONTEXT_INVALID,
+				   "specify a readable file", "cannot read '%s': %s", path,
+				   strerror(errno));
 	if (saved_text_is_utf16(text, strlen(text) + 1))
-		return output_fail(CTL_EXIT_USAGE, "CAIRN-0930", "save the file as UTF-8",
+		return output_fail(CTL_EXIT_USAGE, ERROR_CONTEXT_INVALID, "save the file as UTF-8",
 				   "'%s' is in UTF-16", path);
 	text += saved_text_mark_bytes(text);
 	*ret_text = pool_text("%.*s\n", (int)saved_text_trimmed_bytes(text), text);
@@ -107,10 +109,10 @@ static int add_host(const char *name, const char *host, json_t **context)
 	const char *cluster = context_cluster_of(status), *reason = ask_text(status, "reason", "");
 
 	if (access_error_cure(reason))
-		return output_fail(CTL_EXIT_UNREACHABLE, "CAIRN-0932", access_error_cure(reason),
-				   "cannot query %s: %s", host, reason);
+		return output_fail(CTL_EXIT_UNREACHABLE, ERROR_CONTEXT_UNREACHABLE,
+				   access_error_cure(reason), "cannot query %s: %s", host, reason);
 	if (!cluster[0])
-		return output_fail(CTL_EXIT_UNREACHABLE, "CAIRN-0932",
+		return output_fail(CTL_EXIT_UNREACHABLE, ERROR_CONTEXT_UNREACHABLE,
 				   pool_text("omit it, or check cairnctl --host %s status", host),
 				   "%s has no running node: %s; nothing was saved", host,
 				   ask_trouble(status) ? ask_trouble(status)
@@ -118,7 +120,7 @@ static int add_host(const char *name, const char *host, json_t **context)
 	if (!*context)
 		*context = context_new(name, cluster);
 	if (strcmp(cluster, ask_text(*context, "cluster", "")) != 0)
-		return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0932",
+		return output_fail(CTL_EXIT_CONFLICT, ERROR_CONTEXT_UNREACHABLE,
 				   "use one context for each cluster",
 				   "%s belongs to cluster %s, not %s; nothing was saved", host,
 				   cluster, ask_text(*context, "cluster", ""));
@@ -137,7 +139,7 @@ int context_command_set(const struct ctl_call *call)
 	if (!rc && key)
 		rc = read_file(key, &credential);
 	if (!rc && key && !credentials_name(credential))
-		return output_fail(CTL_EXIT_USAGE, "CAIRN-0930",
+		return output_fail(CTL_EXIT_USAGE, ERROR_CONTEXT_INVALID,
 				   "use cairn.key, or a file from cairnctl client add",
 				   "--key '%s' is not a credential", key);
 	if (context && ssh_user_command())
@@ -157,7 +159,7 @@ int context_command_export(const struct ctl_call *call)
 	if (call->argument_count == 0 && (!name || !*name))
 		name = context_current();
 	if (!name)
-		return output_fail(CTL_EXIT_NOT_FOUND, "CAIRN-0930",
+		return output_fail(CTL_EXIT_NOT_FOUND, ERROR_CONTEXT_INVALID,
 				   "name one that cairnctl context list shows",
 				   "there is no current context");
 	int rc = context_load(name, &context);
@@ -211,7 +213,7 @@ int context_command_import(const struct ctl_call *call)
 	const char *credential = ask_text(file, "credential", NULL);
 
 	if (!context_is_valid(file) || (credential && !credentials_name(credential)))
-		return output_fail(CTL_EXIT_USAGE, "CAIRN-0930",
+		return output_fail(CTL_EXIT_USAGE, ERROR_CONTEXT_INVALID,
 				   "use the output of cairnctl context export",
 				   "'%s' is not a context%s", call->argument[0],
 				   file ? "" : pool_text(": line %d is not JSON", error.line));
@@ -219,12 +221,13 @@ int context_command_import(const struct ctl_call *call)
 	if (rc)
 		return rc;
 	if (context_exists(name))
-		return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0930",
+		return output_fail(CTL_EXIT_CONFLICT, ERROR_CONTEXT_INVALID,
 				   "add another name after the file, or delete that context",
 				   "there is already a context '%s'", name);
 	context = adopt(file, name, user);
 	if (!context_is_valid(context))
-		return output_fail(CTL_EXIT_USAGE, "CAIRN-0930", "use a login name such as alice",
+		return output_fail(CTL_EXIT_USAGE, ERROR_CONTEXT_INVALID,
+				   "use a login name such as alice",
 				   "--user '%s' is not a valid user name", user);
 	return finish(context, credential);
 }

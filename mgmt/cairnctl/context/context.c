@@ -19,6 +19,7 @@
 #include "mgmt/cli/members.h"
 #include "mgmt/cli/pool.h"
 #include "mgmt/cli/ssh.h"
+#include "mgmt/common/error_id.h"
 #include "mgmt/os/file.h"
 #include "mgmt/os/process.h"
 #include "replication/core/types.h"
@@ -50,7 +51,7 @@ static const char *path_of(const char *name, const char *suffix)
 
 static int fail_write(const char *path, int error)
 {
-	return output_fail(CTL_EXIT_FAILED, "CAIRN-0931",
+	return output_fail(CTL_EXIT_FAILED, ERROR_CONTEXT_STORAGE,
 			   "set CAIRN_CONFIG_DIR to a directory that you can write to",
 			   "cannot save the context in '%s': %s", path, strerror(error));
 }
@@ -78,7 +79,7 @@ int context_check_name(const char *name)
 {
 	if (is_name(name))
 		return CTL_EXIT_OK;
-	return output_fail(CTL_EXIT_USAGE, "CAIRN-0930",
+	return output_fail(CTL_EXIT_USAGE, ERROR_CONTEXT_INVALID,
 			   "use up to 63 letters, digits, '-', '_' or '.'",
 			   "'%s' is not a valid context name", name);
 }
@@ -158,13 +159,13 @@ json_t *context_find(const char *name)
 int context_load(const char *name, json_t **ret_context)
 {
 	if (!context_exists(name))
-		return output_fail(CTL_EXIT_NOT_FOUND, "CAIRN-0930", "cairnctl context list",
-				   "there is no context '%s'", name);
+		return output_fail(CTL_EXIT_NOT_FOUND, ERROR_CONTEXT_INVALID,
+				   "cairnctl context list", "there is no context '%s'", name);
 	*ret_context = read_context(name);
 	if (*ret_context)
 		return CTL_EXIT_OK;
 	return output_fail(
-		CTL_EXIT_FAILED, "CAIRN-0931",
+		CTL_EXIT_FAILED, ERROR_CONTEXT_STORAGE,
 		pool_text("run cairnctl context delete %s, then cairnctl context set", name),
 		"'%s' is not a valid context", path_of(name, ".json"));
 }

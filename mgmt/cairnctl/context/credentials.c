@@ -15,6 +15,7 @@
 #include "mgmt/cli/ask.h"
 #include "mgmt/cli/hosts.h"
 #include "mgmt/cli/pool.h"
+#include "mgmt/common/error_id.h"
 #include "mgmt/os/file.h"
 
 #define LAST_LINE "\nend\n"
@@ -41,8 +42,8 @@ const char *credentials_name(const char *text)
 
 static int fail_write(const char *path, int error, const char *cure)
 {
-	return output_fail(CTL_EXIT_FAILED, "CAIRN-0931", cure, "cannot write %s: %s", path,
-			   strerror(error));
+	return output_fail(CTL_EXIT_FAILED, ERROR_CONTEXT_STORAGE, cure, "cannot write %s: %s",
+			   path, strerror(error));
 }
 
 static const char *default_directory(const char *host)

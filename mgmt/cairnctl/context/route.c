@@ -19,6 +19,7 @@
 #include "mgmt/cli/members.h"
 #include "mgmt/cli/pool.h"
 #include "mgmt/common/backup_schedule.h"
+#include "mgmt/common/error_id.h"
 #include "mgmt/kv/kv_endpoints.h"
 #include "mgmt/kv/kv_event.h"
 #include "mgmt/os/clock.h"
@@ -121,7 +122,7 @@ static int fail_no_host(const json_t *context, struct choice choice)
 {
 	const char *cure = access_error_cure(choice.reasons);
 
-	return output_fail(CTL_EXIT_UNREACHABLE, "CAIRN-0932",
+	return output_fail(CTL_EXIT_UNREACHABLE, ERROR_CONTEXT_UNREACHABLE,
 			   cure ? cure
 				: "check a host with cairnctl --host HOST status, or see cairnctl "
 				  "context list",
@@ -160,11 +161,11 @@ static int run_on_named(struct ctl_call *call, json_t *context)
 	if (call->argument_count > 0)
 		node = context_node(context, call->argument[0]);
 	else if (json_array_size(nodes) > 1)
-		return output_fail(CTL_EXIT_USAGE, "CAIRN-0612", "specify a node name or --host",
-				   "the context '%s' has several nodes",
-				   ask_text(context, "name", ""));
+		return output_fail(
+			CTL_EXIT_USAGE, ERROR_NODE_AMBIGUOUS, "specify a node name or --host",
+			"the context '%s' has several nodes", ask_text(context, "name", ""));
 	if (!node)
-		return output_fail(CTL_EXIT_NOT_FOUND, "CAIRN-0604", "cairnctl node list",
+		return output_fail(CTL_EXIT_NOT_FOUND, ERROR_NODE_NOT_FOUND, "cairnctl node list",
 				   "the context '%s' has no node '%s'",
 				   ask_text(context, "name", ""), call->argument[0]);
 	return run_on_one(call, context, pool_keep(json_pack("[O]", node)));

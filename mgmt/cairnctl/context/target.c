@@ -15,6 +15,7 @@
 #include "mgmt/cli/local_node.h"
 #include "mgmt/cli/pool.h"
 #include "mgmt/cli/user.h"
+#include "mgmt/common/error_id.h"
 #include "mgmt/credentials/key_file.h"
 #include "replication/core/base.h"
 
@@ -293,7 +294,7 @@ static int settle(const struct ctl_call *call, const struct source *chosen,
 	if (is_confirmed(call, chosen, other))
 		return CTL_EXIT_OK;
 	return output_fail(
-		is_silent ? CTL_EXIT_UNREACHABLE : CTL_EXIT_USAGE, "CAIRN-0530",
+		is_silent ? CTL_EXIT_UNREACHABLE : CTL_EXIT_USAGE, ERROR_TARGET_AMBIGUOUS,
 		pool_text("pass --context with a context's name, 'lab' or 'local', or %s",
 			  removal(chosen < other ? chosen : other)),
 		"'%s' could mean %s%s or %s; nothing was done", call->command->path,
@@ -360,7 +361,7 @@ static int resolve_here(const struct ctl_call *call, bool is_explicit, struct ta
 		chosen->value = s.lab;
 	if (chosen->kind == SOURCE_LAB && !lab_file_exists(s.lab) && find(&s, SOURCE_NODE))
 		return output_fail(
-			CTL_EXIT_NOT_FOUND, "CAIRN-0504",
+			CTL_EXIT_NOT_FOUND, ERROR_LAB_NOT_FOUND,
 			"run cairnctl lab up, or pass --context local for this machine's node",
 			"there is no lab in '%s'", s.lab);
 	if ((chosen->kind == SOURCE_NODE && access_error_is_denied(NULL)) ||
@@ -380,7 +381,7 @@ static int check_new_lab(const struct ctl_call *call)
 	if (args_option(call, "dir") || (context && is_built_in(context, "lab")))
 		return CTL_EXIT_OK;
 	if (context)
-		return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0531",
+		return output_fail(CTL_EXIT_CONFLICT, ERROR_TARGET_OVERRIDDEN,
 				   "run 'export CAIRN_CONTEXT=lab', or name the lab with --dir",
 				   "later commands would use the context '%s' (CAIRN_CONTEXT) "
 				   "instead of the lab; nothing was done",
@@ -405,7 +406,7 @@ int target_resolve(const struct ctl_call *call, struct target *ret_target)
 	int rc = CTL_EXIT_OK;
 
 	if (context && (t.need == NEED_NOTHING || is_explicit) && t.source.kind != SOURCE_HOST)
-		return output_fail(CTL_EXIT_USAGE, "CAIRN-0930", "omit --context",
+		return output_fail(CTL_EXIT_USAGE, ERROR_CONTEXT_INVALID, "omit --context",
 				   t.need == NEED_NOTHING
 					   ? "'%s' does not use --context"
 					   : "'%s' has another option that names a cluster",
@@ -488,7 +489,7 @@ int target_select(const char *name)
 	json_t *context;
 
 	if (is_built_in(name, "lab") || is_built_in(name, "local"))
-		return output_fail(CTL_EXIT_NOT_FOUND, "CAIRN-0930",
+		return output_fail(CTL_EXIT_NOT_FOUND, ERROR_CONTEXT_INVALID,
 				   pool_text("run 'export CAIRN_CONTEXT=%s'", name),
 				   "'%s' is not a saved context", name);
 	int rc = context_load(name, &context);
@@ -499,7 +500,7 @@ int target_select(const char *name)
 		return rc;
 	if (other.kind == SOURCE_NONE)
 		return make_current(name);
-	return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0531", override_cure(&other, name),
+	return output_fail(CTL_EXIT_CONFLICT, ERROR_TARGET_OVERRIDDEN, override_cure(&other, name),
 			   "%s would override the context '%s'; nothing was changed",
 			   source_describe(&other), name);
 }

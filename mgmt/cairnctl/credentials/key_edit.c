@@ -10,6 +10,7 @@
 #include "mgmt/cli/http_client.h"
 #include "mgmt/cli/lab_file.h"
 #include "mgmt/common/config.h"
+#include "mgmt/common/error_id.h"
 #include "mgmt/credentials/key_history.h"
 #include "mgmt/os/file.h"
 #include "mgmt/os/waiter.h"
@@ -118,14 +119,14 @@ static int ask_path(struct key_edit *e)
 	    access(KEY_FILE_DEFAULT, F_OK) < 0 && errno == ENOENT &&
 	    strcmp(e->call->command->path, "keys install") != 0)
 		rc = output_fail(
-			CTL_EXIT_FAILED, "CAIRN-0630",
+			CTL_EXIT_FAILED, ERROR_KEY_FILE_NOT_FOUND,
 			"name a node with --host, save its cluster with cairnctl context set, "
 			"or name a key file with --file",
 			"this machine has neither a node nor " KEY_FILE_DEFAULT);
 	else if (json_array_size(sockets) == 0)
 		read_paths(e);
 	else if (answered == 0)
-		rc = output_fail(CTL_EXIT_UNREACHABLE, "CAIRN-0630",
+		rc = output_fail(CTL_EXIT_UNREACHABLE, ERROR_KEY_FILE_NOT_FOUND,
 				 "start the node, or name the key file with --file",
 				 "cannot find the key file because cairnd is not responding");
 	json_decref(answers);
@@ -253,7 +254,7 @@ int key_edit_read(const struct ctl_call *call, struct key_edit **ret_edit)
 static int fail_unconfirmed(const char *text)
 {
 	return output_fail(
-		CTL_EXIT_UNKNOWN, "CAIRN-0638",
+		CTL_EXIT_UNKNOWN, ERROR_KEYS_UNCONFIRMED,
 		"run the command on a running node that reaches a majority, or repeat it "
 		"when the cluster is healthy",
 		"%s", text);
@@ -375,7 +376,7 @@ int key_edit_require_agreement(const struct key_edit *e)
 	if (args_option(e->call, "force") || await_nodes(e, true, list))
 		return CTL_EXIT_OK;
 	return output_fail(
-		CTL_EXIT_CONFLICT, "CAIRN-0631",
+		CTL_EXIT_CONFLICT, ERROR_KEYS_CUT_OFF_NODE,
 		"start those nodes, or pass "
 		"--force",
 		"nothing was changed, because this would cut off the nodes that do not use %s yet: "
@@ -501,7 +502,7 @@ int key_edit_commit(struct key_edit *e)
 		if (e->before.node.credential.secret_count != 0)
 			(void)save(e, &e->before, &p);
 		return output_fail(
-			CTL_EXIT_CONFLICT, "CAIRN-0636",
+			CTL_EXIT_CONFLICT, ERROR_KEYS_NOT_SUCCESSOR,
 			"check the result with cairnctl client list, and run the command "
 			"again",
 			"nothing was changed, because the cluster has a change to its key "

@@ -10,6 +10,7 @@
 #include "mgmt/cli/ask.h"
 #include "mgmt/cli/members.h"
 #include "mgmt/cli/user.h"
+#include "mgmt/common/error_id.h"
 #include "mgmt/credentials/key_history.h"
 
 static int choice(const struct ctl_call *call, const char *name, const char *on, const char *off,
@@ -18,7 +19,7 @@ static int choice(const struct ctl_call *call, const char *name, const char *on,
 	const char *text = args_option(call, name);
 
 	if (text && strcmp(text, on) != 0 && strcmp(text, off) != 0)
-		return output_fail(CTL_EXIT_USAGE, "CAIRN-0706", NULL,
+		return output_fail(CTL_EXIT_USAGE, ERROR_VALUE_INVALID, NULL,
 				   "--%s '%s': expected %s or %s", name, text, on, off);
 	if (text)
 		*value = strcmp(text, on) == 0;
@@ -35,7 +36,7 @@ static int read_settings(const struct ctl_call *call, struct keyring *k)
 	if (!rc)
 		rc = choice(call, "encrypt", "yes", "no", &k->encrypt);
 	if (!rc && k->clients_required && !k->nodes_required)
-		rc = output_fail(CTL_EXIT_USAGE, "CAIRN-0632",
+		rc = output_fail(CTL_EXIT_USAGE, ERROR_KEYS_USAGE,
 				 "first run: cairnctl keys set --nodes required",
 				 "clients cannot be required to authenticate while nodes are not");
 	return rc;
@@ -113,7 +114,7 @@ int keys_set(const struct ctl_call *call)
 
 	if (!args_option(call, "nodes") && !args_option(call, "clients") &&
 	    !args_option(call, "encrypt"))
-		return output_fail(CTL_EXIT_USAGE, "CAIRN-0632",
+		return output_fail(CTL_EXIT_USAGE, ERROR_KEYS_USAGE,
 				   "pass --nodes, --clients or --encrypt",
 				   "no setting was specified");
 	rc = key_edit_begin(call, &e);
@@ -129,7 +130,8 @@ int keys_set(const struct ctl_call *call)
 	/* The nodes' own clients get their credential only when nodes are required. */
 	if (!rc && !nodes && e->keys.clients_required && !args_option(call, "force"))
 		rc = output_fail(
-			CTL_EXIT_USAGE, "CAIRN-0632", "set --nodes required first, or pass --force",
+			CTL_EXIT_USAGE, ERROR_KEYS_USAGE,
+			"set --nodes required first, or pass --force",
 			"requiring nodes and clients in one step would interrupt the Redis "
 			"gateways");
 	if (!rc && (e->keys.nodes_required > nodes || e->keys.clients_required > clients))
@@ -147,7 +149,7 @@ static int refuse_during_removal(const struct key_edit *e)
 	for (uint32_t n = 0; n < NODES_MAX && !rc; n++)
 		if (members_state_is(members_at(best, n), CTL_NODE_LEAVING))
 			rc = output_fail(
-				CTL_EXIT_CONFLICT, "CAIRN-0633",
+				CTL_EXIT_CONFLICT, ERROR_ROTATION_IN_PROGRESS,
 				"wait until cairnctl node list no longer shows the node",
 				"node %u is still leaving, and would learn the new secrets", n);
 	json_decref(answers);
@@ -164,7 +166,7 @@ static int rotate(const struct ctl_call *call, bool all)
 	if (rc)
 		return rc;
 	if (e->keys.node.credential.secret_count == KEYRING_SECRETS)
-		return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0633",
+		return output_fail(CTL_EXIT_CONFLICT, ERROR_ROTATION_IN_PROGRESS,
 				   "finish it with: cairnctl keys retire",
 				   "a rotation of the nodes' secret is already in progress");
 	key_file_add_secret(&e->keys.node.credential);
@@ -179,7 +181,7 @@ int keys_rotate(const struct ctl_call *call)
 {
 	if (args_option(call, "out") && !args_option(call, "all"))
 		return output_fail(
-			CTL_EXIT_USAGE, "CAIRN-0632", "add --all, or omit --out",
+			CTL_EXIT_USAGE, ERROR_KEYS_USAGE, "add --all, or omit --out",
 			"--out names the directory for the credentials that --all creates");
 	return rotate(call, args_option(call, "all") != NULL);
 }
@@ -272,14 +274,14 @@ static int check_replacement(struct key_edit *e, const struct keyring *next)
 
 	common = credential_common_secrets(&now->node.credential, &next->node.credential);
 	if (common == 0)
-		return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0631",
+		return output_fail(CTL_EXIT_CONFLICT, ERROR_KEYS_CUT_OFF_NODE,
 				   "if the other nodes already use the new file, pass --force",
 				   "nothing was changed, because '%s' has no secret in common with "
 				   "%s and may belong to another cluster",
 				   name, e->path);
 	if (order != KEY_SAME && order != KEY_NEWER)
 		return output_fail(
-			CTL_EXIT_CONFLICT, "CAIRN-0636",
+			CTL_EXIT_CONFLICT, ERROR_KEYS_NOT_SUCCESSOR,
 			"repeat the change on the output of cairnctl keys export; after a manual "
 			"edit, "
 			"increase the serial",

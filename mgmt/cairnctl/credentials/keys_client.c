@@ -10,6 +10,7 @@
 #include "mgmt/cairnctl/credentials/keys.h"
 #include "mgmt/cli/ask.h"
 #include "mgmt/cli/user.h"
+#include "mgmt/common/error_id.h"
 #include "mgmt/os/waiter.h"
 
 #define CREDENTIAL_PATH_BYTES (PATH_MAX + KEYRING_NAME_BYTES + 8)
@@ -30,8 +31,9 @@ static int begin_with_client(const struct ctl_call *call, struct key_edit **ret_
 	*ret_client = keyring_named(&(*ret_edit)->keys, call->argument[0]);
 	if (*ret_client)
 		return CTL_EXIT_OK;
-	output_fail(CTL_EXIT_NOT_FOUND, "CAIRN-0634", "cairnctl client list shows the clients",
-		    "%s has no client '%s'", (*ret_edit)->path, call->argument[0]);
+	output_fail(CTL_EXIT_NOT_FOUND, ERROR_CLIENT_NOT_FOUND,
+		    "cairnctl client list shows the clients", "%s has no client '%s'",
+		    (*ret_edit)->path, call->argument[0]);
 	return CTL_EXIT_NOT_FOUND;
 }
 
@@ -54,7 +56,7 @@ static int write_credential(const struct ctl_call *call, struct credential issue
 		return output_flush();
 	}
 	if (user_is_remote())
-		return output_fail(CTL_EXIT_USAGE, "CAIRN-0904",
+		return output_fail(CTL_EXIT_USAGE, ERROR_LOCAL_ONLY,
 				   "pass --out -, and redirect the output to a file with mode 0600",
 				   "'%s' cannot write a file on another machine",
 				   call->command->path);
@@ -205,7 +207,7 @@ int keys_client_add(const struct ctl_call *call)
 	if (!error)
 		error = add_rules(call, &e->keys);
 	if (error)
-		return output_fail(rc, "CAIRN-0635", "cairnctl help client add",
+		return output_fail(rc, ERROR_CLIENT_INVALID, "cairnctl help client add",
 				   "cannot add client '%s': %s", name, error);
 	credential = &keyring_named(&e->keys, name)->credential;
 	key_file_add_secret(credential);
@@ -262,8 +264,9 @@ int keys_client_grant(const struct ctl_call *call)
 		return rc;
 	error = change_rules(e, true);
 	if (error)
-		return output_fail(CTL_EXIT_USAGE, "CAIRN-0635", "cairnctl help client grant",
-				   "cannot change client '%s': %s", call->argument[0], error);
+		return output_fail(CTL_EXIT_USAGE, ERROR_CLIENT_INVALID,
+				   "cairnctl help client grant", "cannot change client '%s': %s",
+				   call->argument[0], error);
 	rc = key_edit_commit(e);
 	if (!rc)
 		warn_about_prefixes(call);
@@ -281,7 +284,7 @@ int keys_client_revoke(const struct ctl_call *call)
 		return rc;
 	for (unsigned i = 0; i < RULES_PER_OPTION * call->option_count; i++)
 		if (option_rule(call, i, &rule) && !has_rule(&e->keys, client, rule, true))
-			return output_fail(CTL_EXIT_NOT_FOUND, "CAIRN-0634",
+			return output_fail(CTL_EXIT_NOT_FOUND, ERROR_CLIENT_NOT_FOUND,
 					   "name a prefix exactly as cairnctl client list shows it",
 					   "nothing was changed, because client '%s' has no --%s "
 					   "prefix '%s'",
@@ -401,7 +404,7 @@ int keys_client_remove(const struct ctl_call *call)
 static int add_secret(struct credential *c)
 {
 	if (c->secret_count == KEYRING_SECRETS)
-		return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0633",
+		return output_fail(CTL_EXIT_CONFLICT, ERROR_ROTATION_IN_PROGRESS,
 				   "finish it with: cairnctl client retire NAME",
 				   "a rotation of the secret of '%s' is already in progress",
 				   c->name);
@@ -507,7 +510,7 @@ int keys_client_drop_previous(struct key_edit *e, const char *name)
 			continue;
 		c->secret_count = 1;
 		if (use && !force && ask_number(use, "age_ms") < IN_USE_MS)
-			rc = output_fail(CTL_EXIT_CONFLICT, "CAIRN-0639",
+			rc = output_fail(CTL_EXIT_CONFLICT, ERROR_SECRET_IN_USE,
 					 "give the application there its new credential, with mode "
 					 "0600, or pass --force to cut it off",
 					 "nothing was changed, because %s still uses the previous "

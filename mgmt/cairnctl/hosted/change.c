@@ -7,6 +7,7 @@
 #include "mgmt/cli/change.h"
 #include "mgmt/cli/members.h"
 #include "mgmt/cli/pool.h"
+#include "mgmt/common/error_id.h"
 #include "mgmt/kv/kv_event.h"
 #include "mgmt/os/waiter.h"
 
@@ -35,7 +36,8 @@ static int await_owner(struct manager *m, const struct hosted_definition *d,
 				    owner.role == HOSTED_ROLE_OWNER && accepts(&owner, d)))
 		if (!waiter_pause(&waiter))
 			return output_fail(
-				CTL_EXIT_FAILED, "CAIRN-0486", "run cairnctl hosted status",
+				CTL_EXIT_FAILED, ERROR_HOSTED_WAIT_EXPIRED,
+				"run cairnctl hosted status",
 				"the change was stored, but no node has applied it to %s yet",
 				d->name);
 	return CTL_EXIT_OK;
@@ -93,12 +95,12 @@ static int check_shrink(const struct manager *m, const struct hosted_definition 
 	uint64_t bytes = ask_number(database, "memory_bytes");
 
 	if (strcmp(role, "owner") != 0 && strcmp(role, "standby") != 0 && !m->force)
-		return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0483",
+		return output_fail(CTL_EXIT_CONFLICT, ERROR_HOSTED_DOES_NOT_FIT,
 				   "run cairnctl hosted status, or skip this check with --force",
 				   "this node does not know how much memory %s uses", m->name);
 	if (bytes <= next->memory_bytes || may_evict(m, next))
 		return CTL_EXIT_OK;
-	return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0483",
+	return output_fail(CTL_EXIT_CONFLICT, ERROR_HOSTED_DOES_NOT_FIT,
 			   next->eviction != 0
 				   ? "pass --force, which may evict every key that has a TTL"
 				   : "delete data from the database first",
@@ -130,7 +132,7 @@ static int await_eviction(struct manager *m, const struct hosted_definition *nex
 	} while (waiter_pause(&waiter));
 	if (least == UINT64_MAX)
 		return check_shrink(m, next);
-	return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0483",
+	return output_fail(CTL_EXIT_CONFLICT, ERROR_HOSTED_DOES_NOT_FIT,
 			   "delete data from the database, or use --eviction allkeys-lru",
 			   "%s still uses %s after evicting what it could, so it keeps its budget",
 			   m->name, manager_size((int64_t)least, used));
@@ -166,7 +168,7 @@ static int release_space(struct manager *m, struct hosted_definition *next)
 			return manager_update(m, reduce_reservation, next);
 		if (!waiter_pause(&waiter))
 			return output_fail(
-				CTL_EXIT_FAILED, "CAIRN-0486",
+				CTL_EXIT_FAILED, ERROR_HOSTED_WAIT_EXPIRED,
 				"check cairnctl hosted status, then run the command again",
 				"the budget was lowered, but %s keeps its reserved space "
 				"until it has stored a smaller snapshot",
@@ -188,7 +190,7 @@ static int check_free(const struct manager *m, uint16_t port, uint16_t old_port)
 
 	if (!setting || port == old_port)
 		return CTL_EXIT_OK;
-	return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0482", "choose another port",
+	return output_fail(CTL_EXIT_CONFLICT, ERROR_HOSTED_CONFLICT, "choose another port",
 			   "%s already uses port %u on %s; nothing was changed", setting, port,
 			   ask_text(m->best, "name", "this node"));
 }
@@ -227,7 +229,7 @@ static int try_ports(struct manager *m, const struct hosted_definition *next)
 	} while (blocked_ms < clear_ms + SETTLE_MS && waiter_pause(&waiter));
 	if (conflict)
 		return check_node_ports(conflict, next);
-	return output_fail(CTL_EXIT_FAILED, "CAIRN-0486", "run cairnctl hosted status",
+	return output_fail(CTL_EXIT_FAILED, ERROR_HOSTED_WAIT_EXPIRED, "run cairnctl hosted status",
 			   "no node has served %s on its new port in time", m->name);
 }
 
@@ -252,7 +254,7 @@ static int set(struct manager *m)
 	if (!resizes && !args_option(m->call, "pops") && !args_option(m->call, "port") &&
 	    !args_option(m->call, "tls-port") && !args_option(m->call, "eviction") &&
 	    !args_option(m->call, "keyspace-events"))
-		return output_fail(CTL_EXIT_USAGE, "CAIRN-0480",
+		return output_fail(CTL_EXIT_USAGE, ERROR_HOSTED_INVALID,
 				   "pass --memory, --log, --pops, --eviction, --keyspace-events, "
 				   "--port or --tls-port",
 				   "nothing to change");
@@ -357,9 +359,10 @@ static int await_standby(struct manager *m, uint8_t node, struct hosted_owner *r
 			return CTL_EXIT_OK;
 	} while (waiter_pause(&waiter));
 	if (!serves)
-		return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0486", "run cairnctl hosted status",
+		return output_fail(CTL_EXIT_CONFLICT, ERROR_HOSTED_WAIT_EXPIRED,
+				   "run cairnctl hosted status",
 				   "no node serves the hosted database %s", m->name);
-	return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0486",
+	return output_fail(CTL_EXIT_CONFLICT, ERROR_HOSTED_WAIT_EXPIRED,
 			   "run cairnctl hosted status, or accept an outage with --force",
 			   "%s is %sready to take over %s",
 			   node == HOSTED_ANY_NODE ? "no standby" : m->call->argument[1],
@@ -386,7 +389,8 @@ static int handover(struct manager *m)
 		rc = await_owner(m, &d, is_successor);
 	if (!rc && m->wait_ms != 0 && d.handover_node != HOSTED_ANY_NODE &&
 	    manager_read_owner(m, m->name, &owner) && owner.node != d.handover_node)
-		return output_fail(CTL_EXIT_FAILED, "CAIRN-0486", "run cairnctl hosted status",
+		return output_fail(CTL_EXIT_FAILED, ERROR_HOSTED_WAIT_EXPIRED,
+				   "run cairnctl hosted status",
 				   "node %u took over %s instead of %s", owner.node, m->name,
 				   m->call->argument[1]);
 	return rc ? rc : show_result(m);

@@ -5,6 +5,7 @@
 #include <inttypes.h>
 
 #include "mgmt/cli/ask.h"
+#include "mgmt/common/error_id.h"
 #include "mgmt/kv/kv_signal.h"
 #include "mgmt/os/waiter.h"
 
@@ -17,7 +18,8 @@ static int read_port(const struct ctl_call *call, const char *option, uint16_t *
 	int rc = args_number(call, option, (struct ctl_range) { 0, UINT16_MAX }, &number);
 
 	if (!rc && number != 0 && number < PORT_MIN)
-		return output_fail(CTL_EXIT_USAGE, "CAIRN-0480", "use a port from 1024 to 65535",
+		return output_fail(CTL_EXIT_USAGE, ERROR_HOSTED_INVALID,
+				   "use a port from 1024 to 65535",
 				   "--%s %" PRIu64 " is a privileged port", option, number);
 	*port = (uint16_t)number;
 	return rc;
@@ -34,7 +36,7 @@ static int read_eviction(const struct ctl_call *call, struct hosted_definition *
 		}
 	}
 	return !given ? CTL_EXIT_OK
-		      : output_fail(CTL_EXIT_USAGE, "CAIRN-0480",
+		      : output_fail(CTL_EXIT_USAGE, ERROR_HOSTED_INVALID,
 				    "use noeviction, allkeys-lru, allkeys-lfu, allkeys-random, "
 				    "volatile-lru, volatile-lfu, volatile-random or volatile-ttl",
 				    "--eviction '%.40s' is not a policy", given);
@@ -62,7 +64,7 @@ static int read_events(const struct ctl_call *call, struct hosted_definition *d)
 	if (given[strspn(given, letters)] != '\0' || !strpbrk(given, "KE") ||
 	    !strpbrk(given, letters + 2))
 		return output_fail(
-			CTL_EXIT_USAGE, "CAIRN-0480",
+			CTL_EXIT_USAGE, ERROR_HOSTED_INVALID,
 			"use K or E with some of the letters g$lshzxetdmnA, such as Ex, or use off",
 			"--keyspace-events '%.40s' does not select events", given);
 	check_set_events(d, given);
@@ -74,7 +76,7 @@ static int read_log(const struct ctl_call *call, struct hosted_definition *d)
 	const char *given = args_option(call, "log");
 
 	if (given && strcmp(given, "long") != 0 && strcmp(given, "short") != 0)
-		return output_fail(CTL_EXIT_USAGE, "CAIRN-0480", "use long or short",
+		return output_fail(CTL_EXIT_USAGE, ERROR_HOSTED_INVALID, "use long or short",
 				   "--log '%.40s' is not a length", given);
 	if (given)
 		d->has_short_log = strcmp(given, "short") == 0;
@@ -102,17 +104,18 @@ int check_read_options(const struct ctl_call *call, struct hosted_definition *d)
 	if (rc)
 		return rc;
 	if (d->port == d->tls_port)
-		return output_fail(CTL_EXIT_USAGE, "CAIRN-0480",
+		return output_fail(CTL_EXIT_USAGE, ERROR_HOSTED_INVALID,
 				   "pass --port, --tls-port or both, with different numbers",
 				   d->port ? "--port and --tls-port are the same"
 					   : "a hosted database needs a port");
 	if (memory == 0)
-		return output_fail(CTL_EXIT_USAGE, "CAIRN-0480",
+		return output_fail(CTL_EXIT_USAGE, ERROR_HOSTED_INVALID,
 				   "pass a size, such as --memory 512MiB",
 				   "a hosted database needs a memory budget");
 	if (pops && strcmp(pops, "held") != 0 && strcmp(pops, "at-least-once") != 0)
-		return output_fail(CTL_EXIT_USAGE, "CAIRN-0480", "use at-least-once or held",
-				   "--pops '%.40s' is not a mode", pops);
+		return output_fail(CTL_EXIT_USAGE, ERROR_HOSTED_INVALID,
+				   "use at-least-once or held", "--pops '%.40s' is not a mode",
+				   pops);
 	if (pops)
 		d->pops = strcmp(pops, "held") == 0 ? HOSTED_POPS_HELD : HOSTED_POPS_AT_LEAST_ONCE;
 	hosted_set_memory(d, memory);
@@ -128,7 +131,7 @@ int check_ports(const struct hosted_catalog *catalog, const struct hosted_defini
 		for (size_t i = 0; i < ARRAY_LEN(ports); i++)
 			if (ports[i] != 0 && strcmp(other->name, d->name) != 0 &&
 			    (ports[i] == other->port || ports[i] == other->tls_port))
-				return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0482",
+				return output_fail(CTL_EXIT_CONFLICT, ERROR_HOSTED_CONFLICT,
 						   "choose another port",
 						   "the hosted database %s already uses port %u",
 						   other->name, ports[i]);
@@ -180,19 +183,19 @@ static int check_node(const json_t *node, const struct hosted_definition *d)
 	if (!is_set(node, "reports"))
 		return CTL_EXIT_OK;
 	if (!is_set(node, "supported"))
-		return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0484",
+		return output_fail(CTL_EXIT_CONFLICT, ERROR_HOSTED_NODE_NOT_READY,
 				   "upgrade all nodes to 0.3.0 or later",
 				   "%s runs a release without hosted databases", name);
 	if (!is_set(node, "has_server"))
 		return output_fail(
-			CTL_EXIT_CONFLICT, "CAIRN-0484",
+			CTL_EXIT_CONFLICT, ERROR_HOSTED_NODE_NOT_READY,
 			"install the package valkey-tools or redis-tools on every data node, or "
 			"correct [hosted] server",
 			"%s has no server program; hosted databases need valkey-server or "
 			"redis-server",
 			name);
 	if (d->tls_port != 0 && !is_set(node, "has_certificate"))
-		return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0484",
+		return output_fail(CTL_EXIT_CONFLICT, ERROR_HOSTED_NODE_NOT_READY,
 				   "set [redis] tls_listen and tls_cert on every data node",
 				   "--tls-port needs a certificate, and %s has none", name);
 	return CTL_EXIT_OK;
@@ -211,11 +214,11 @@ int check_nodes(struct manager *m, const struct hosted_definition *d)
 		manager_refresh(m);
 	if (!is_set(m->best, "serves"))
 		return output_fail(
-			CTL_EXIT_UNREACHABLE, "CAIRN-0484",
+			CTL_EXIT_UNREACHABLE, ERROR_HOSTED_NODE_NOT_READY,
 			"check cairnctl status, and run the command on a serving data node",
 			"no node on this machine is serving");
 	if (d->has_short_log && !is_set(m->best, "supports_short_log"))
-		return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0484",
+		return output_fail(CTL_EXIT_CONFLICT, ERROR_HOSTED_NODE_NOT_READY,
 				   "finish upgrading all nodes, or omit --log",
 				   "--log short needs cluster version 0.6.0 or later");
 	json_array_foreach(json_object_get(m->best, "nodes"), i, node)
@@ -224,7 +227,7 @@ int check_nodes(struct manager *m, const struct hosted_definition *d)
 	}
 	if (rc || m->force || !find_silent(m))
 		return rc;
-	return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0484",
+	return output_fail(CTL_EXIT_CONFLICT, ERROR_HOSTED_NODE_NOT_READY,
 			   "bring the node back or remove it, or skip its check with --force",
 			   "%s is not serving, so its capacity is unknown",
 			   ask_text(find_silent(m), "name", "?"));
@@ -364,7 +367,7 @@ static int check_node_capacity(const struct manager *m, const json_t *node, stru
 			 largest_budget(*d, left, log_bytes));
 	snprintf(c.fix + strlen(c.fix), sizeof(c.fix) - strlen(c.fix),
 		 " (cairnctl config set changes a setting on all nodes)%s", smaller);
-	return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0483", c.fix,
+	return output_fail(CTL_EXIT_CONFLICT, ERROR_HOSTED_DOES_NOT_FIT, c.fix,
 			   "--memory %s does not fit on %s: it needs %s",
 			   manager_size((int64_t)d->memory_bytes, size),
 			   ask_text(node, "name", "?"), c.text);
@@ -445,7 +448,7 @@ int check_node_ports(const json_t *node, const struct hosted_definition *d)
 	if (!is_set(node, "port_in_use") && !is_set(node, "tls_port_in_use"))
 		return CTL_EXIT_OK;
 	return output_fail(
-		CTL_EXIT_CONFLICT, "CAIRN-0482",
+		CTL_EXIT_CONFLICT, ERROR_HOSTED_CONFLICT,
 		"choose a port that is free on every data node, and check [hosted] listen",
 		"%s cannot listen on port %u", ask_text(node, "name", "?"),
 		is_set(node, "port_in_use") && d->port != 0 ? d->port : d->tls_port);
@@ -461,7 +464,7 @@ int check_reservation(struct manager *m, const struct hosted_definition *d)
 		if (kv_signal_caught())
 			return CTL_EXIT_FAILED;
 		if (!waiter_pause(&waiter))
-			return output_fail(CTL_EXIT_UNREACHABLE, "CAIRN-0484",
+			return output_fail(CTL_EXIT_UNREACHABLE, ERROR_HOSTED_NODE_NOT_READY,
 					   "check cairnctl status, then run the command again",
 					   "%s did not confirm the reservation",
 					   find_unaware(m, manager_current(m, d)));

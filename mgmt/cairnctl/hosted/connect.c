@@ -2,6 +2,7 @@
 #include "mgmt/cairnctl/hosted/connect.h"
 
 #include "mgmt/cairnctl/hosted/manager.h"
+#include "mgmt/common/error_id.h"
 #include "mgmt/import/redis/redis_link.h"
 
 #define CONNECT_MS 10000u
@@ -14,7 +15,7 @@ int connect_check_options(const struct ctl_call *call)
 
 	for (size_t i = 0; i < ARRAY_LEN(names); i++)
 		if (args_option(call, names[i]) && !args_option(call, "hosted"))
-			return output_fail(CTL_EXIT_USAGE, "CAIRN-0480", "omit the option",
+			return output_fail(CTL_EXIT_USAGE, ERROR_HOSTED_INVALID, "omit the option",
 					   "--%s needs --hosted", names[i]);
 	return redis_link_check_name(name);
 }
@@ -29,7 +30,8 @@ static int find_owner(const struct ctl_call *call, struct hosted_owner *ret_owne
 		rc = manager_read_definition(&m, &d);
 	if (!rc &&
 	    !(manager_read_owner(&m, m.name, ret_owner) && ret_owner->role == HOSTED_ROLE_OWNER))
-		rc = output_fail(CTL_EXIT_UNREACHABLE, "CAIRN-0486", "run cairnctl hosted status",
+		rc = output_fail(CTL_EXIT_UNREACHABLE, ERROR_HOSTED_WAIT_EXPIRED,
+				 "run cairnctl hosted status",
 				 "no node serves the hosted database %s", m.name);
 	manager_close(&m);
 	return rc;
@@ -41,7 +43,7 @@ static int set_address(struct redis_link *l, const struct hosted_owner *o)
 	char url[sizeof(o->host) + 32];
 
 	if (tls && o->tls_port == 0)
-		return output_fail(CTL_EXIT_USAGE, "CAIRN-0480", "omit the TLS options",
+		return output_fail(CTL_EXIT_USAGE, ERROR_HOSTED_INVALID, "omit the TLS options",
 				   "the hosted database has no TLS port");
 	snprintf(url, sizeof(url), strchr(o->host, ':') ? "%s://[%s]:%u" : "%s://%s:%u",
 		 tls ? "rediss" : "redis", o->host, tls ? o->tls_port : o->port);

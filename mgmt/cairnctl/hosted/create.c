@@ -13,6 +13,7 @@
 #include "mgmt/cairnctl/hosted/source_settings.h"
 #include "mgmt/cli/ask.h"
 #include "mgmt/cli/user.h"
+#include "mgmt/common/error_id.h"
 #include "mgmt/hosted/host/writers.h"
 #include "mgmt/kv/kv_signal.h"
 #include "mgmt/os/clock.h"
@@ -21,7 +22,7 @@
 
 static int fail_exists(const char *name)
 {
-	return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0482",
+	return output_fail(CTL_EXIT_CONFLICT, ERROR_HOSTED_CONFLICT,
 			   "choose another name, or change the database with cairnctl hosted set",
 			   "the hosted database %s already exists", name);
 }
@@ -35,7 +36,7 @@ static int add_definition(struct manager *m, struct hosted_catalog *catalog, voi
 	if (old)
 		return old->id == d->id ? CTL_EXIT_OK : fail_exists(m->name);
 	if (catalog->count == HOSTED_MAX)
-		return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0482",
+		return output_fail(CTL_EXIT_CONFLICT, ERROR_HOSTED_CONFLICT,
 				   "delete a database, or let applications share one",
 				   "a cluster can have at most %u hosted databases", HOSTED_MAX);
 	rc = check_ports(catalog, d);
@@ -52,7 +53,7 @@ static int check_still_ours(const struct hosted_catalog *catalog, const struct h
 
 	if (now && now->id == d->id && now->phase != HOSTED_DELETING)
 		return CTL_EXIT_OK;
-	return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0482", "run cairnctl hosted list",
+	return output_fail(CTL_EXIT_CONFLICT, ERROR_HOSTED_CONFLICT, "run cairnctl hosted list",
 			   "another command has deleted or replaced the hosted database %s",
 			   d->name);
 }
@@ -116,7 +117,8 @@ static int store_snapshot(struct cairn_log *log, const struct rdb_source *source
 	if (status != CAIRN_OK || kv_signal_caught())
 		return manager_fail_log(log, status);
 	if (at < source->bytes || !rdb_source_is_unchanged(source))
-		return output_fail(CTL_EXIT_FAILED, "CAIRN-0485", "load a copy of the file",
+		return output_fail(CTL_EXIT_FAILED, ERROR_HOSTED_SOURCE_UNUSABLE,
+				   "load a copy of the file",
 				   "the file changed or became unreadable after it was validated");
 	uint64_t began_ms = clock_now_ms();
 
@@ -251,13 +253,13 @@ static int adopt(struct manager *m, struct hosted_definition *d, const struct ca
 
 	if (args_option(m->call, "from"))
 		return output_fail(
-			CTL_EXIT_CONFLICT, "CAIRN-0482",
+			CTL_EXIT_CONFLICT, ERROR_HOSTED_CONFLICT,
 			"omit --from to use that data, or discard it with cairnctl hosted "
 			"delete",
 			"the cluster still holds the data of an earlier database %s", m->name);
 	if (!check_log_fits(log, d))
 		return output_fail(
-			CTL_EXIT_CONFLICT, "CAIRN-0483",
+			CTL_EXIT_CONFLICT, ERROR_HOSTED_DOES_NOT_FIT,
 			"use a larger budget, which cairnctl hosted set can lower afterwards",
 			"the earlier database %s has stored %s, which does not fit --memory %s",
 			m->name,
@@ -338,7 +340,7 @@ static int check_source(const struct manager *m, const struct redis_activity *co
 	if (verdict != REDIS_ACTIVITY_WRITTEN)
 		return CTL_EXIT_OK;
 	return output_fail(
-		CTL_EXIT_WARNINGS, "CAIRN-0447",
+		CTL_EXIT_WARNINGS, ERROR_SOURCE_CHANGING,
 		"if those writes matter, stop the client, delete the database and create it again",
 		"%s was created, but a client has written to the source since the copy", m->name);
 }
@@ -371,7 +373,7 @@ static int create(struct manager *m)
 	rc = log.exists ? adopt(m, &d, &log) : load_and_build(m, &d, &copied);
 	kv_signal_release();
 	if (rc && kv_signal_caught())
-		return output_fail(CTL_EXIT_FAILED, "CAIRN-0425", "run the command again",
+		return output_fail(CTL_EXIT_FAILED, ERROR_INTERRUPTED, "run the command again",
 				   "interrupted by a signal; the database was not created");
 	if (!rc)
 		rc = show_when_ready(m, &d);

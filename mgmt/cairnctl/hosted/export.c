@@ -11,6 +11,7 @@
 #include "mgmt/cairnctl/hosted/log_copy.h"
 #include "mgmt/cli/ask.h"
 #include "mgmt/cli/user.h"
+#include "mgmt/common/error_id.h"
 #include "mgmt/import/redis/rdb_server.h"
 #include "mgmt/import/redis/rdb_source.h"
 #include "mgmt/import/redis/redis_info.h"
@@ -26,7 +27,7 @@ static int check_replay(const struct log_copy *copy, const struct redis_info *in
 	    writers_are_known(&copy->writers, release, copy->first, copy->end))
 		return CTL_EXIT_OK;
 	return output_fail(
-		CTL_EXIT_FAILED, "CAIRN-0448",
+		CTL_EXIT_FAILED, ERROR_RDB_UNUSABLE,
 		"set CAIRN_REDIS_SERVER to the server release that the nodes run",
 		"the installed server cannot apply a command that another release wrote");
 }
@@ -96,9 +97,10 @@ static int export_to(const struct ctl_call *call, struct log_copy *copy, int rdb
 static int fail_output(const char *path, int error)
 {
 	if (error == -EEXIST)
-		return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0431", "choose a different file name",
+		return output_fail(CTL_EXIT_CONFLICT, ERROR_OUTPUT_EXISTS,
+				   "choose a different file name",
 				   "'%s' already exists and was not overwritten", path);
-	return output_fail(CTL_EXIT_FAILED, "CAIRN-0432",
+	return output_fail(CTL_EXIT_FAILED, ERROR_OUTPUT_UNWRITABLE,
 			   "specify a file in a writable directory with enough free space",
 			   "'%s': %s", path, strerror(-error));
 }
@@ -122,7 +124,7 @@ int hosted_command_export(const struct ctl_call *call)
 	int rc, error;
 
 	if (is_piped && user_is_terminal(STDOUT_FILENO))
-		return output_fail(CTL_EXIT_USAGE, "CAIRN-0432", "add > FILE",
+		return output_fail(CTL_EXIT_USAGE, ERROR_OUTPUT_UNWRITABLE, "add > FILE",
 				   "refusing to write an RDB file to a terminal");
 	error = is_piped ? 0 : backup_output_open(&output, path);
 	if (error)

@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "mgmt/cli/user.h"
+#include "mgmt/common/error_id.h"
 #include "mgmt/hosted/host/changes.h"
 #include "mgmt/import/redis/redis_link.h"
 #include "mgmt/os/clock.h"
@@ -21,7 +22,8 @@ struct stream {
 
 static int fail(const char *fix, const char *text)
 {
-	return output_fail(CTL_EXIT_FAILED, "CAIRN-0485", fix, "%s; no database was created", text);
+	return output_fail(CTL_EXIT_FAILED, ERROR_HOSTED_SOURCE_UNUSABLE, fix,
+			   "%s; no database was created", text);
 }
 
 static int append(struct follow *f, struct stream *s)
@@ -56,7 +58,7 @@ static int sample(struct follow *f)
 
 	if (rc || (f->end.offset >= f->source->offset && f->end.server == f->source->copied.server))
 		return rc;
-	return output_fail(CTL_EXIT_FAILED, "CAIRN-0447", "run the command again",
+	return output_fail(CTL_EXIT_FAILED, ERROR_SOURCE_CHANGING, "run the command again",
 			   "%s has restarted or failed over, or reports no replication offset",
 			   f->source->stream->url.shown);
 }

@@ -7,6 +7,7 @@
 #include "mgmt/backup/file/chain.h"
 #include "mgmt/backup/restore/log_end.h"
 #include "mgmt/cli/backup_argument.h"
+#include "mgmt/common/error_id.h"
 #include "mgmt/import/redis/rdb_server.h"
 #include "mgmt/kv/log/log_access.h"
 
@@ -262,10 +263,11 @@ int log_copy_from_backup(struct log_copy *c, const char *path, const char *datab
 	int rc = read_backup(&all, path, hosted_log_name(database, log));
 
 	if (!rc && !all.has_head)
-		rc = output_fail(CTL_EXIT_NOT_FOUND, "CAIRN-0481", "check the name and the backup",
-				 "'%s' has no hosted database %s", path, database);
+		rc = output_fail(CTL_EXIT_NOT_FOUND, ERROR_HOSTED_NOT_FOUND,
+				 "check the name and the backup", "'%s' has no hosted database %s",
+				 path, database);
 	if (!rc && !assemble(c, &all))
-		rc = output_fail(CTL_EXIT_FAILED, "CAIRN-0464", "use another backup",
+		rc = output_fail(CTL_EXIT_FAILED, ERROR_LOG_COPY_INCOMPLETE, "use another backup",
 				 "keys of log '%s' are missing from '%s', or invalid", log, path);
 	fclose(all.spool);
 	free(all.keys);

@@ -7,6 +7,7 @@
 #include "dataplane/client/core/log/clog_format.h"
 #include "dataplane/client/handle/direct.h"
 #include "mgmt/cli/ask.h"
+#include "mgmt/common/error_id.h"
 #include "mgmt/kv/kv_pipe.h"
 #include "mgmt/kv/kv_signal.h"
 #include "mgmt/os/waiter.h"
@@ -39,10 +40,10 @@ int manager_fail_request(enum cairn_status status, const char *what)
 int manager_fail_missing(const struct manager *m)
 {
 	if (hosted_catalog_find(&m->catalog, m->name))
-		return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0481",
+		return output_fail(CTL_EXIT_CONFLICT, ERROR_HOSTED_NOT_FOUND,
 				   "wait for that command, or run it again",
 				   "the hosted database %s is being created or deleted", m->name);
-	return output_fail(CTL_EXIT_NOT_FOUND, "CAIRN-0481", "run cairnctl hosted list",
+	return output_fail(CTL_EXIT_NOT_FOUND, ERROR_HOSTED_NOT_FOUND, "run cairnctl hosted list",
 			   "there is no hosted database %s", m->name);
 }
 
@@ -73,7 +74,7 @@ static int fail_unanswered(const struct manager *m)
 	json_array_foreach(m->answers, i, answer)
 	{
 		if (json_object_get(answer, CTL_FIELD_ERROR))
-			return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0484",
+			return output_fail(CTL_EXIT_CONFLICT, ERROR_HOSTED_NODE_NOT_READY,
 					   "upgrade all nodes to 0.3.0 or later",
 					   "cairnd does not support hosted databases: %s",
 					   ask_trouble(answer));
@@ -98,7 +99,7 @@ int manager_open_named(struct manager *m, const struct ctl_call *call, const cha
 				.force = args_option(call, "force") != NULL };
 	if (!rc && m->name && !hosted_name_is_valid(m->name))
 		rc = output_fail(
-			CTL_EXIT_USAGE, "CAIRN-0480",
+			CTL_EXIT_USAGE, ERROR_HOSTED_INVALID,
 			"use up to 31 lowercase letters, digits, - and _, and start with a "
 			"letter",
 			"'%.80s' is not a valid name for a hosted database", m->name);
@@ -201,7 +202,7 @@ int manager_read_catalog(struct manager *m)
 	if (status == CAIRN_OK && result.value_bytes != 0 &&
 	    hosted_catalog_decode(value, result.value_bytes, &m->catalog))
 		return CTL_EXIT_OK;
-	return output_fail(CTL_EXIT_FAILED, "CAIRN-0487",
+	return output_fail(CTL_EXIT_FAILED, ERROR_HOSTED_LIST_DAMAGED,
 			   "run cairnctl kv del " HOSTED_CATALOG_KEY
 			   ", then create the databases again; they keep their data",
 			   "the key " HOSTED_CATALOG_KEY " is not a list of hosted databases");
@@ -288,8 +289,8 @@ int manager_fail_log(struct cairn_log *log, enum cairn_status status)
 	if (kv_signal_caught())
 		return CTL_EXIT_FAILED;
 	if (now->stop != CAIRN_LOG_RUNNING)
-		return output_fail(CTL_EXIT_FAILED, "CAIRN-0485", "run the command again",
-				   "cannot write the database's log: %s",
+		return output_fail(CTL_EXIT_FAILED, ERROR_HOSTED_SOURCE_UNUSABLE,
+				   "run the command again", "cannot write the database's log: %s",
 				   cairn_log_stop_text(now->stop));
 	if (status == CAIRN_BUSY || status == CAIRN_NOT_FOUND)
 		status = now->error != CAIRN_OK ? now->error : CAIRN_NOT_SERVING;
@@ -426,7 +427,7 @@ static int delete_keys(struct manager *m, struct cairn_log *log, uint64_t id)
 	}
 	if (status == CAIRN_OK || status == CAIRN_NOT_FOUND)
 		return CTL_EXIT_OK;
-	return output_fail(CTL_EXIT_FAILED, "CAIRN-0481",
+	return output_fail(CTL_EXIT_FAILED, ERROR_HOSTED_NOT_FOUND,
 			   "check cairnctl health, then run cairnctl hosted delete",
 			   "the hosted database %s is only partly deleted: %s", m->name,
 			   kv_reason_of(status).text);

@@ -2,6 +2,7 @@
 #include "mgmt/cairnctl/hosted/name.h"
 
 #include "mgmt/cli/ask.h"
+#include "mgmt/common/error_id.h"
 #include "mgmt/redis/resp/text.h"
 
 #define ATTEMPTS_MAX 20u
@@ -47,7 +48,7 @@ static int read_and_check(struct manager *m, struct record *r)
 	if (rc)
 		return rc;
 	if (name_is_configured(m, m->name))
-		return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0482",
+		return output_fail(CTL_EXIT_CONFLICT, ERROR_HOSTED_CONFLICT,
 				   "choose another name, or first move the gateway's clients to "
 				   "another with: cairnctl config set redis.service_names=gateway",
 				   "Sentinel clients of '%s' would reach the gateway, because that "
@@ -56,7 +57,7 @@ static int read_and_check(struct manager *m, struct record *r)
 	if (service_names_find(&r->names, m->name) != SERVICE_GATEWAY ||
 	    args_option(m->call, "take-name"))
 		return CTL_EXIT_OK;
-	return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0482",
+	return output_fail(CTL_EXIT_CONFLICT, ERROR_HOSTED_CONFLICT,
 			   "choose another name; or stop those clients, or give them a name from "
 			   "[redis] service_names, and pass --take-name",
 			   "Sentinel clients have been sent to the gateway for the name '%s', and "

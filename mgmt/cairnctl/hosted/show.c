@@ -4,6 +4,7 @@
 
 #include "mgmt/cairnctl/hosted/name.h"
 #include "mgmt/cli/ask.h"
+#include "mgmt/common/error_id.h"
 #include "mgmt/os/waiter.h"
 
 #define FAILED_MS 5000u /* a problem that lasts this long does not belong to a normal start */
@@ -312,7 +313,7 @@ int show_when_ready(struct manager *m, const struct hosted_definition *d)
 		if (owned_ms || (now_ms - began_ms < m->wait_ms && now_ms - hopeful_ms < FAILED_MS))
 			continue;
 		manager_print_problems(m, d->name);
-		return output_fail(CTL_EXIT_FAILED, "CAIRN-0486",
+		return output_fail(CTL_EXIT_FAILED, ERROR_HOSTED_WAIT_EXPIRED,
 				   "run cairnctl health on the nodes to see the cause",
 				   "the hosted database %s is defined, but no node serves it",
 				   d->name);
@@ -369,7 +370,7 @@ static int show(const struct ctl_call *call, int (*command)(struct manager *m))
 
 	if (!rc && !json_is_true(json_object_get(m.best, "has_catalog")))
 		rc = output_fail(
-			CTL_EXIT_UNREACHABLE, "CAIRN-0484",
+			CTL_EXIT_UNREACHABLE, ERROR_HOSTED_NODE_NOT_READY,
 			"check cairnctl status, and run the command on a serving data node",
 			"no node on this machine knows the hosted databases");
 	if (!rc)

@@ -3,6 +3,7 @@
 #include "mgmt/cairnctl/hosted/hosted.h"
 
 #include "mgmt/cairnctl/hosted/manager.h"
+#include "mgmt/common/error_id.h"
 #include "mgmt/os/waiter.h"
 
 static int store_request(struct manager *m, struct hosted_catalog *catalog, void *status)
@@ -35,9 +36,10 @@ static int await_snapshot(struct manager *m, const struct cairn_log_status *befo
 		if (rc)
 			return rc;
 		if (!waiter_pause(&waiter))
-			return output_fail(
-				CTL_EXIT_FAILED, "CAIRN-0486", "run cairnctl hosted status",
-				"the request was stored, but %s has no new snapshot yet", m->name);
+			return output_fail(CTL_EXIT_FAILED, ERROR_HOSTED_WAIT_EXPIRED,
+					   "run cairnctl hosted status",
+					   "the request was stored, but %s has no new snapshot yet",
+					   m->name);
 	}
 	return rc;
 }

@@ -8,6 +8,7 @@
 #include "mgmt/cli/ask.h"
 #include "mgmt/cli/members.h"
 #include "mgmt/common/backup_schedule.h"
+#include "mgmt/common/error_id.h"
 
 #define TEXT_BYTES 1024u
 #define SCHEDULE   "the backup destination" /* compared like a setting */
@@ -92,7 +93,8 @@ static void compare(json_t *nodes, const char *name, json_t *answer)
 	if (json_object_size(groups) > 1)
 		json_array_append_new(
 			json_object_get(answer, list),
-			json_pack("{s:s, s:o, s:s}", CTL_FIELD_ID, "CAIRN-0938", CTL_FIELD_TEXT,
+			json_pack("{s:s, s:o, s:s}", CTL_FIELD_ID, ERROR_SETTINGS_DIFFER,
+				  CTL_FIELD_TEXT,
 				  json_sprintf("%s differs between the nodes: %s", name, text),
 				  CTL_FIELD_CURE, cure));
 	json_decref(groups);

@@ -6,6 +6,7 @@
 
 #include "mgmt/cli/ask.h"
 #include "mgmt/cli/http_client.h"
+#include "mgmt/common/error_id.h"
 #include "mgmt/telemetry/metrics.h"
 
 #define ANSWER_MS  3000u
@@ -22,7 +23,7 @@ static int print_answer(const struct ctl_call *call, const char *path, bool firs
 	if (rc)
 		return rc;
 	if (json_array_size(sockets) > 1 && !first)
-		rc = output_fail(CTL_EXIT_USAGE, "CAIRN-0612", "select one with --socket",
+		rc = output_fail(CTL_EXIT_USAGE, ERROR_NODE_AMBIGUOUS, "select one with --socket",
 				 "%zu nodes are reachable from this machine, for example %s",
 				 json_array_size(sockets),
 				 json_string_value(json_array_get(sockets, 0)));
@@ -46,7 +47,8 @@ int metrics_api(const struct ctl_call *call)
 	while (path[plain] > ' ' && path[plain] <= '~')
 		plain++;
 	if (path[0] != '/' || path[plain] != '\0' || plain > PATH_BYTES)
-		return output_fail(CTL_EXIT_USAGE, "CAIRN-0304", "use a path such as /v1/counters",
+		return output_fail(CTL_EXIT_USAGE, ERROR_API_ARGUMENT,
+				   "use a path such as /v1/counters",
 				   "'%.200s' is not a valid API path", path);
 	return print_answer(call, path, false);
 }
@@ -75,7 +77,8 @@ static int print_list(const struct ctl_call *call)
 
 	if (json_array_size(rows) == 0) {
 		json_decref(rows);
-		return output_fail(CTL_EXIT_NOT_FOUND, "CAIRN-0615", "cairnctl metrics --list",
+		return output_fail(CTL_EXIT_NOT_FOUND, ERROR_METRIC_NOT_FOUND,
+				   "cairnctl metrics --list",
 				   "no metric name or etcd equivalent contains '%s'", word);
 	}
 	if (call->format == CTL_JSON)
@@ -90,7 +93,8 @@ int metrics_show(const struct ctl_call *call)
 	json_t *dashboard;
 
 	if (list + rules + board > 1)
-		return output_fail(CTL_EXIT_USAGE, "CAIRN-0616", "use only one of these options",
+		return output_fail(CTL_EXIT_USAGE, ERROR_METRICS_USAGE,
+				   "use only one of these options",
 				   "--list, --alerts and --dashboard are mutually exclusive");
 	if (list)
 		return print_list(call);

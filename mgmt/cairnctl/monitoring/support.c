@@ -15,6 +15,7 @@
 #include "mgmt/cli/hosts.h"
 #include "mgmt/cli/http_client.h"
 #include "mgmt/common/deletion_event.h"
+#include "mgmt/common/error_id.h"
 #include "mgmt/common/terminal_text.h"
 #include "mgmt/common/version.h"
 #include "mgmt/telemetry/display.h"
@@ -305,9 +306,11 @@ static void add_all(struct support *s, const json_t *sockets)
 static int fail_file(const char *path, int rc)
 {
 	if (rc == -EEXIST || rc == -EBUSY)
-		return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0431", "choose a different file name",
+		return output_fail(CTL_EXIT_CONFLICT, ERROR_OUTPUT_EXISTS,
+				   "choose a different file name",
 				   "'%s' already exists and was not overwritten", path);
-	return output_fail(rc == -EACCES ? CTL_EXIT_DENIED : CTL_EXIT_FAILED, "CAIRN-0432",
+	return output_fail(rc == -EACCES ? CTL_EXIT_DENIED : CTL_EXIT_FAILED,
+			   ERROR_OUTPUT_UNWRITABLE,
 			   "choose a writable directory with enough free space", "'%s': %s", path,
 			   strerror(-rc));
 }
@@ -337,7 +340,7 @@ int support_write(const struct ctl_call *call)
 	rc = rc ? fail_file(path, rc) : output_flush();
 	if (rc || s.missing == 0)
 		return rc;
-	return output_fail(CTL_EXIT_FAILED, "CAIRN-0618",
+	return output_fail(CTL_EXIT_FAILED, ERROR_SUPPORT_INCOMPLETE,
 			   "send the file anyway; it is still useful",
 			   "'%s' was written without the items listed above", path);
 }

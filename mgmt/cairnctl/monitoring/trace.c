@@ -11,6 +11,7 @@
 #include "mgmt/cli/ask.h"
 #include "mgmt/cli/http_client.h"
 #include "mgmt/cli/members.h"
+#include "mgmt/common/error_id.h"
 #include "mgmt/common/terminal_text.h"
 #include "mgmt/os/clock.h"
 #include "mgmt/telemetry/display.h"
@@ -45,7 +46,7 @@ static int read_options(const struct ctl_call *call, uint64_t *for_ns, char path
 	if (rc)
 		return rc;
 	if (key && (*key == '\0' || strlen(key) > KEY_BYTES_MAX))
-		return output_fail(CTL_EXIT_USAGE, "CAIRN-0406", NULL,
+		return output_fail(CTL_EXIT_USAGE, ERROR_TOO_LARGE, NULL,
 				   "--key is %zu bytes long; keys must be 1 to %u bytes",
 				   strlen(key), KEY_BYTES_MAX);
 	n = snprintf(path, PATH_BYTES, CTL_PATH_TRACE "?for_ms=%" PRIu64 "&slower_us=%" PRIu64 "%s",
@@ -400,7 +401,7 @@ int trace_show(const struct ctl_call *call)
 	else if (answered == 0)
 		rc = ask_fail_silent(call);
 	else
-		rc = output_fail(CTL_EXIT_FAILED, "CAIRN-0617", "see the lines above",
+		rc = output_fail(CTL_EXIT_FAILED, ERROR_TRACE_FAILED, "see the lines above",
 				 "no node was traced");
 	json_decref(statuses);
 	json_decref(answers);

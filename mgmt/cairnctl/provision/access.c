@@ -10,6 +10,7 @@
 #include "mgmt/cairnctl/provision/plan.h"
 #include "mgmt/cli/ask.h"
 #include "mgmt/cli/pool.h"
+#include "mgmt/common/error_id.h"
 #include "mgmt/os/file.h"
 #include "mgmt/os/waiter.h"
 
@@ -24,7 +25,7 @@ static struct keyring keys;
 
 static int fail_exists(const char *path)
 {
-	return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0927",
+	return output_fail(CTL_EXIT_CONFLICT, ERROR_CREDENTIAL_UNWRITABLE,
 			   "move it away, or run the command in another directory",
 			   "%s already exists, and may belong to another cluster", path);
 }
@@ -45,7 +46,8 @@ int access_make_keys(bool encrypt, const char **ret_keys)
 	const uint8_t *all = (const uint8_t *)"";
 
 	if (!crypto_portable())
-		return output_fail(CTL_EXIT_FAILED, "CAIRN-0927", "install the package libnettle8",
+		return output_fail(CTL_EXIT_FAILED, ERROR_CREDENTIAL_UNWRITABLE,
+				   "install the package libnettle8",
 				   "cannot load " CRYPTO_LIBRARY ", which authentication needs");
 	keys.nodes_required = keys.clients_required = true;
 	keys.encrypt = encrypt;
@@ -82,7 +84,7 @@ static int create_file(const char *path, const char *text)
 	rc = file_replace(path, text, (struct file_options) { .mode = 0600 });
 	if (rc == 0)
 		return CTL_EXIT_OK;
-	return output_fail(CTL_EXIT_FAILED, "CAIRN-0927",
+	return output_fail(CTL_EXIT_FAILED, ERROR_CREDENTIAL_UNWRITABLE,
 			   "run the command again in a directory that you can write to",
 			   "cannot write %s: %s", path, strerror(-rc));
 }
@@ -171,7 +173,7 @@ static int redis(const struct fleet_host *host, const char *const *words, struct
 		if (hosts_run(host->name, words, c) == CTL_EXIT_OK)
 			return CTL_EXIT_OK;
 	} while (waiter_pause(&waiter));
-	return output_fail(CTL_EXIT_FAILED, "CAIRN-0926",
+	return output_fail(CTL_EXIT_FAILED, ERROR_NODES_NOT_IN_SERVICE,
 			   "check cairnctl health on that machine, then run the command again",
 			   "%s: cannot set the Redis password:\n%s", fleet_name(host), c->errors);
 }

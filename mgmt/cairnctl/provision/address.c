@@ -15,6 +15,7 @@
 #include "mgmt/cli/ask.h"
 #include "mgmt/cli/members.h"
 #include "mgmt/cli/pool.h"
+#include "mgmt/common/error_id.h"
 #include "mgmt/os/waiter.h"
 
 #define POLL_MS 500u
@@ -70,9 +71,10 @@ static int find_node(struct move *m)
 
 		/* A mistyped address may lead to another cluster's node of the same name. */
 		if (context_is_foreign(known, status))
-			return output_fail(
-				CTL_EXIT_CONFLICT, "CAIRN-0932", "check the address and the hosts",
-				"%s belongs to another cluster; nothing was changed", host);
+			return output_fail(CTL_EXIT_CONFLICT, ERROR_CONTEXT_UNREACHABLE,
+					   "check the address and the hosts",
+					   "%s belongs to another cluster; nothing was changed",
+					   host);
 		if (!known && context_cluster_of(status)[0])
 			known = context_new("", context_cluster_of(status));
 		if (ask_trouble(status))
@@ -90,7 +92,7 @@ static int find_node(struct move *m)
 	if (!rc && m->members && !members_find(m->members, m->node))
 		return members_fail(m->members, m->node);
 	if (!rc && !m->host)
-		return output_fail(CTL_EXIT_UNREACHABLE, "CAIRN-0604",
+		return output_fail(CTL_EXIT_UNREACHABLE, ERROR_NODE_NOT_FOUND,
 				   "if SSH reaches the machine under a new name, add it after the "
 				   "address, as in root@10.0.1.27",
 				   "cannot reach cairnd on %s; nothing was changed", m->node);
@@ -111,7 +113,8 @@ static int change_settings(const struct move *m)
 	const char *given = m->call.argument[1], *name;
 
 	if (!current)
-		return output_fail(CTL_EXIT_UNREACHABLE, "CAIRN-0604", "run the command again",
+		return output_fail(CTL_EXIT_UNREACHABLE, ERROR_NODE_NOT_FOUND,
+				   "run the command again",
 				   "cannot read the settings of %s; nothing was changed", m->node);
 	json_object_set_new(
 		settings, "net.address",
@@ -149,14 +152,14 @@ static int await_move(struct move *m, uint64_t wait_ms)
 		}
 		if (strcmp(ask_text(status, CTL_FIELD_STATE, ""), CTL_STATE_STOPPED) == 0)
 			return output_fail(
-				CTL_EXIT_FAILED, "CAIRN-0926",
+				CTL_EXIT_FAILED, ERROR_NODES_NOT_IN_SERVICE,
 				pool_text("run 'cairnctl node start %s', then repeat this command",
 					  m->node),
 				"%s is stopped, so the cluster cannot adopt its new address %s",
 				m->node, m->ip);
 		if (!waiter_pause(&waiter))
 			return output_fail(
-				CTL_EXIT_FAILED, "CAIRN-0926",
+				CTL_EXIT_FAILED, ERROR_NODES_NOT_IN_SERVICE,
 				"check cairnctl status, then run the command again",
 				"%s has the address %s, but the cluster has not adopted it",
 				m->node, m->ip);
@@ -175,7 +178,8 @@ int provision_address(const struct ctl_call *call)
 			    .ip = without_prefix(call->argument[1]),
 			    .context = context_in_use() };
 	if (!rc && inet_pton(AF_INET, m.ip, &unused) != 1)
-		return output_fail(CTL_EXIT_USAGE, "CAIRN-0920", "use an address such as 10.0.1.27",
+		return output_fail(CTL_EXIT_USAGE, ERROR_PLAN_INVALID,
+				   "use an address such as 10.0.1.27",
 				   "'%s' is not an IPv4 address", call->argument[1]);
 	if (!rc)
 		rc = find_node(&m);

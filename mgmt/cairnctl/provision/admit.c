@@ -6,6 +6,7 @@
 #include "mgmt/cli/ask.h"
 #include "mgmt/cli/members.h"
 #include "mgmt/cli/pool.h"
+#include "mgmt/common/error_id.h"
 
 /* An appliance with several NICs removes its addresses from the node's interface. */
 static bool takes_login(const struct fleet_host *host, const char *device)
@@ -35,11 +36,11 @@ int admit_device(const struct fleet_host *host, const char *device)
 {
 	if (device && takes_login(host, device))
 		return output_fail(
-			CTL_EXIT_CONFLICT, "CAIRN-0923", "choose another NIC, or udp:",
+			CTL_EXIT_CONFLICT, ERROR_HOST_NETWORK, "choose another NIC, or udp:",
 			"%s would take the management interface of %s; nothing was changed", device,
 			fleet_name(host));
 	if (device && takes_all_frames(host, device))
-		return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0923",
+		return output_fail(CTL_EXIT_CONFLICT, ERROR_HOST_NETWORK,
 				   "upgrade the node first, or name a spare NIC",
 				   "%s runs %s, in which %s would cut the host off from that "
 				   "interface; nothing was changed",
@@ -55,7 +56,7 @@ int admit_address(const json_t *status, uint32_t exempt, const char *ip, const c
 		if (!(exempt >> node & 1) && member &&
 		    strcmp(ask_text(member, "address", ""), ip) == 0)
 			return output_fail(
-				CTL_EXIT_CONFLICT, "CAIRN-0315", fix,
+				CTL_EXIT_CONFLICT, ERROR_COMMAND_EXISTS, fix,
 				"node %u already has the address %s; nothing was changed", node,
 				ip);
 	}

@@ -8,6 +8,7 @@
 
 #include "mgmt/cli/output.h"
 #include "mgmt/cli/pool.h"
+#include "mgmt/common/error_id.h"
 
 static X509 *parse_certificate(const char *text)
 {
@@ -30,7 +31,7 @@ static EVP_PKEY *parse_key(const char *text)
 
 static int fail(const char *path, const char *reason)
 {
-	return output_fail(CTL_EXIT_USAGE, "CAIRN-0934",
+	return output_fail(CTL_EXIT_USAGE, ERROR_CERTIFICATE_INVALID,
 			   "use PEM files with a valid certificate and its unencrypted private key",
 			   "'%s': %s; nothing was changed", path, reason);
 }

@@ -21,6 +21,7 @@
 #include "mgmt/cli/backup_promise.h"
 #include "mgmt/cli/pool.h"
 #include "mgmt/cli/ssh.h"
+#include "mgmt/common/error_id.h"
 #include "mgmt/os/clock.h"
 
 #define NAME_DEFAULT "cairn"
@@ -50,8 +51,8 @@ static int check_choice(const struct ctl_call *call, const char *name, const cha
 
 	if (!text || strcmp(text, first) == 0 || strcmp(text, second) == 0)
 		return CTL_EXIT_OK;
-	return output_fail(CTL_EXIT_USAGE, "CAIRN-0706", NULL, "--%s '%s': expected %s or %s", name,
-			   text, first, second);
+	return output_fail(CTL_EXIT_USAGE, ERROR_VALUE_INVALID, NULL,
+			   "--%s '%s': expected %s or %s", name, text, first, second);
 }
 
 static int read_options(struct create *c)
@@ -83,7 +84,7 @@ static int read_options(struct create *c)
 		plan_set_text(c->shared, "redis.listen", "0.0.0.0:6379");
 	rc = plan_read_overrides(call, c->shared);
 	if (!rc && c->count > 1 && json_object_get(c->shared, "node.name"))
-		return output_fail(CTL_EXIT_USAGE, "CAIRN-0920", "omit it",
+		return output_fail(CTL_EXIT_USAGE, ERROR_PLAN_INVALID, "omit it",
 				   "--set node.name would give all nodes the same name");
 	return rc;
 }
@@ -183,7 +184,7 @@ static int recall_plan(struct create *c, const struct fleet_host *committed)
 		if (fleet_is_committed(h))
 			return fleet_refuse(h);
 		return output_fail(
-			CTL_EXIT_CONFLICT, "CAIRN-0922",
+			CTL_EXIT_CONFLICT, ERROR_HOST_IN_USE,
 			pool_text("if it replaces that node, run: cairnctl node replace "
 				  "%u %s --hosts %s",
 				  h->node, h->name, committed->name),

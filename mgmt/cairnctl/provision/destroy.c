@@ -12,6 +12,7 @@
 #include "mgmt/cli/change.h"
 #include "mgmt/cli/pool.h"
 #include "mgmt/cli/ssh.h"
+#include "mgmt/common/error_id.h"
 #include "mgmt/os/clock.h"
 
 struct destroy {
@@ -31,7 +32,7 @@ static int add_host(struct destroy *d, const json_t *entry)
 	int rc = fleet_inspect(host, STEP_DATA_DEFAULT);
 
 	if (rc && !d->force)
-		return output_fail((enum ctl_exit)rc, "CAIRN-0935",
+		return output_fail((enum ctl_exit)rc, ERROR_DESTROY_REFUSED,
 				   "start that machine or, if it is gone for good, pass --force",
 				   "cannot inspect %s; nothing was changed", host->name);
 	if (rc) {
@@ -62,7 +63,7 @@ static int check_complete(const struct destroy *d)
 			if (context_node(d->context, ask_text(member, "name", "")))
 				continue;
 			return output_fail(
-				CTL_EXIT_CONFLICT, "CAIRN-0935",
+				CTL_EXIT_CONFLICT, ERROR_DESTROY_REFUSED,
 				pool_text("run cairnctl context set %s HOST, or pass --force",
 					  d->name),
 				"the context has no host for %s at %s; nothing was changed",
@@ -118,7 +119,7 @@ int provision_destroy(const struct ctl_call *call)
 	for (size_t i = 0; i < json_array_size(nodes) && !rc; i++)
 		rc = add_host(&d, json_array_get(nodes, i));
 	if (d.unreachable == json_array_size(nodes))
-		return output_fail(CTL_EXIT_UNREACHABLE, "CAIRN-0935",
+		return output_fail(CTL_EXIT_UNREACHABLE, ERROR_DESTROY_REFUSED,
 				   "if all machines are gone for good, run cairnctl context delete",
 				   "no machine can be reached; nothing was changed");
 	if (!rc)

@@ -18,6 +18,7 @@
 #include "mgmt/cli/members.h"
 #include "mgmt/cli/pool.h"
 #include "mgmt/cli/ssh.h"
+#include "mgmt/common/error_id.h"
 #include "mgmt/os/waiter.h"
 
 #define POLL_MS 500u
@@ -53,9 +54,9 @@ static int find_hosts(struct move *m)
 		json_t *status = context_query(h->name);
 
 		if (context_is_foreign(known, status))
-			return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0932", "check the hosts",
-					   "%s belongs to another cluster; nothing was changed",
-					   h->name);
+			return output_fail(
+				CTL_EXIT_CONFLICT, ERROR_CONTEXT_UNREACHABLE, "check the hosts",
+				"%s belongs to another cluster; nothing was changed", h->name);
 		if (!known && context_cluster_of(status)[0])
 			known = context_new("", context_cluster_of(status));
 		if (ask_trouble(status))
@@ -81,7 +82,7 @@ static int find_hosts(struct move *m)
 			continue;
 		if (!by_node[n])
 			return output_fail(
-				CTL_EXIT_UNREACHABLE, "CAIRN-0604",
+				CTL_EXIT_UNREACHABLE, ERROR_NODE_NOT_FOUND,
 				"check cairnctl status and the list of hosts",
 				"%s is unreachable or not in service; nothing was changed",
 				members_name(m->status, n));
@@ -158,7 +159,7 @@ static int check_free(const struct move *m, const struct fleet_host *h)
 	for (const struct fleet_host *other = m->hosts; other < h; other++)
 		if (strcmp(plan_ip(other), plan_ip(h)) == 0)
 			return output_fail(
-				CTL_EXIT_CONFLICT, "CAIRN-0315", "choose another address",
+				CTL_EXIT_CONFLICT, ERROR_COMMAND_EXISTS, "choose another address",
 				"two nodes would have the address %s; nothing was changed",
 				plan_ip(h));
 	return admit_address(m->status, 1u << h->node, plan_ip(h), "choose another address");
@@ -192,7 +193,7 @@ static int plan(struct move *m)
 	for (const char *at = list; at && *at; at++)
 		given += *at == ',';
 	if (list && given != m->count)
-		return output_fail(CTL_EXIT_USAGE, "CAIRN-0920",
+		return output_fail(CTL_EXIT_USAGE, ERROR_PLAN_INVALID,
 				   "list one address per node, in the order of their IDs",
 				   "--addresses has %zu addresses, but needs %zu", given, m->count);
 	for (struct fleet_host *h = m->hosts; !rc && h < m->hosts + m->count; h++) {
@@ -243,7 +244,7 @@ static int await_addresses(const struct move *m)
 
 	while (!has_addresses(m, status = context_query(m->hosts->name)))
 		if (!waiter_pause(&waiter))
-			return output_fail(CTL_EXIT_FAILED, "CAIRN-0926",
+			return output_fail(CTL_EXIT_FAILED, ERROR_NODES_NOT_IN_SERVICE,
 					   "check cairnctl status, then run the command again",
 					   "the cluster has not adopted the nodes' new addresses");
 	if (!has_addresses(m, m->status))
@@ -263,7 +264,7 @@ static int check_device(const char *device)
 	    config_is_nic(device) || strncmp(device, "af_packet:", 10) == 0 ||
 	    strncmp(device, "af_xdp:", 7) == 0)
 		return CTL_EXIT_OK;
-	return output_fail(CTL_EXIT_USAGE, "CAIRN-0920",
+	return output_fail(CTL_EXIT_USAGE, ERROR_PLAN_INVALID,
 			   "use bypass, udp: or a device such as pci:0000:03:00.0 or af_xdp:eth1",
 			   "'%s' is not a device", device);
 }

@@ -31,6 +31,7 @@
 #include "mgmt/cli/pool.h"
 #include "mgmt/cli/ssh.h"
 #include "mgmt/common/backup_schedule.h"
+#include "mgmt/common/error_id.h"
 #include "mgmt/os/waiter.h"
 
 #define POLL_MS		500u
@@ -110,7 +111,7 @@ static int find_model(struct extend *e)
 			output_note("%s: skipped: %s", fleet_name(&e->model), reason);
 	}
 	if (reason)
-		return output_fail(CTL_EXIT_UNREACHABLE, "CAIRN-0921",
+		return output_fail(CTL_EXIT_UNREACHABLE, ERROR_HOST_UNSUITABLE,
 				   "name a healthy data node, as in --hosts root@node0",
 				   "cannot reach the cluster; nothing was changed");
 	rc = fleet_inspect(&e->model, STEP_DATA_DEFAULT);
@@ -124,13 +125,13 @@ static int check_software(const struct extend *e)
 {
 	if (fleet_is_older(&e->host, cluster_text(e->status, "version")))
 		return output_fail(
-			CTL_EXIT_CONFLICT, "CAIRN-0933", "upgrade Cairn on that machine",
+			CTL_EXIT_CONFLICT, ERROR_NODE_NOT_ADMITTED, "upgrade Cairn on that machine",
 			"%s has release %s, but the cluster needs %s; nothing was changed",
 			fleet_name(&e->host), ask_text(e->host.facts, "version", "?"),
 			cluster_text(e->status, "version"));
 	if (!e->host.witness && json_object_get(e->files, BACKUP_SCHEDULE_FILE) &&
 	    json_is_false(json_object_get(e->host.facts, "has_backup_tools")))
-		return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0933",
+		return output_fail(CTL_EXIT_CONFLICT, ERROR_NODE_NOT_ADMITTED,
 				   "install age and rclone there, as on the other nodes",
 				   "%s could not take the scheduled backups; nothing was changed",
 				   fleet_name(&e->host));
@@ -138,7 +139,7 @@ static int check_software(const struct extend *e)
 	    !json_is_false(json_object_get(e->host.facts, "has_server")) ||
 	    plan_text(e->host.settings, "hosted.server", "")[0])
 		return CTL_EXIT_OK;
-	return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0933",
+	return output_fail(CTL_EXIT_CONFLICT, ERROR_NODE_NOT_ADMITTED,
 			   "install valkey-tools or redis-tools there, as on the other nodes",
 			   "%s has no server for the hosted databases; nothing was changed",
 			   fleet_name(&e->host));
@@ -152,7 +153,7 @@ static int configure(struct extend *e)
 	int rc = fleet_files(&e->model, &e->files);
 
 	if (!rc && path && !plan_text(e->model.settings, "redis.tls_cert", "")[0])
-		return output_fail(CTL_EXIT_USAGE, "CAIRN-0920",
+		return output_fail(CTL_EXIT_USAGE, ERROR_PLAN_INVALID,
 				   "omit it, and run cairnctl cluster tls afterwards",
 				   "--certificate was given, but the cluster does not use TLS");
 	if (!rc && path && !(rc = certificate_read(path, NULL, &certificate)))
@@ -215,7 +216,7 @@ static int check_conflicts(const struct extend *e)
 	uint32_t exempt = 1u << e->host.node;
 
 	if (has_new_name(e, member_of(e, node)))
-		return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0315",
+		return output_fail(CTL_EXIT_CONFLICT, ERROR_COMMAND_EXISTS,
 				   "choose another with --set node.name=NAME",
 				   "node %" PRIu64 " already has the name %s; nothing was changed",
 				   node, plan_node_name(&e->host));
@@ -301,7 +302,8 @@ static int make_plan(struct extend *e)
 	if (!earlier || member_of(e, e->host.node))
 		e->host.node = (uint32_t)members_free(e->status);
 	if (e->host.node == NODES_MAX)
-		return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0607", "cairnctl node remove NODE",
+		return output_fail(CTL_EXIT_CONFLICT, ERROR_TOO_MANY_NODES,
+				   "cairnctl node remove NODE",
 				   "the cluster already has the maximum of %u nodes", NODES_MAX);
 	if (!removed)
 		e->host.witness = args_option(e->call, "witness") || replaces_witness(e);
@@ -371,7 +373,7 @@ static int check_old_node(const struct extend *e)
 	    !json_is_true(json_object_get(member_of(e, e->old_node), "heard")))
 		return CTL_EXIT_OK;
 	return output_fail(
-		CTL_EXIT_CONFLICT, "CAIRN-0922",
+		CTL_EXIT_CONFLICT, ERROR_HOST_IN_USE,
 		pool_text("continue with cairnctl node add %s; to replace '%s' anyway, run this "
 			  "command on a terminal without --yes",
 			  fleet_name(&e->host), e->old),
@@ -407,7 +409,7 @@ static int recall_plan(struct extend *e)
 	    !json_equal(json_object_get(member, "replaces"),
 			json_object_get(member_of(e, e->old_node), "node")))
 		return output_fail(
-			CTL_EXIT_CONFLICT, "CAIRN-0922",
+			CTL_EXIT_CONFLICT, ERROR_HOST_IN_USE,
 			pool_text("to remove the node anyway: cairnctl node remove %s", e->old),
 			"%s is already in the cluster, and is not replacing '%s'; "
 			"nothing was changed",
@@ -449,13 +451,13 @@ static int plan_renewal(struct extend *e)
 
 	if (unmounted)
 		return output_fail(
-			CTL_EXIT_CONFLICT, "CAIRN-0922",
+			CTL_EXIT_CONFLICT, ERROR_HOST_IN_USE,
 			"mount the disk. If it has the node's log, run cairnctl node start "
 			"instead",
 			"%s: %s is in /etc/fstab, but is not mounted; nothing was changed", host,
 			unmounted);
 	if (fleet_is_older(&e->host, "0.6.0"))
-		return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0933",
+		return output_fail(CTL_EXIT_CONFLICT, ERROR_NODE_NOT_ADMITTED,
 				   pool_text("run: cairnctl node remove %s; cairnctl node wipe %s; "
 					     "cairnctl node add %s",
 					     e->old, host, host),
@@ -473,7 +475,7 @@ static int refuse_old_log(const struct extend *e, const json_t *own)
 	const char *host = fleet_name(&e->host);
 
 	return output_fail(
-		CTL_EXIT_CONFLICT, "CAIRN-0922",
+		CTL_EXIT_CONFLICT, ERROR_HOST_IN_USE,
 		pool_text("install an empty disk first. To delete the log instead, run: "
 			  "cairnctl node remove %s; cairnctl node wipe %s; cairnctl node "
 			  "add %s",
@@ -544,10 +546,11 @@ static int change(const struct extend *e, const char *const *words)
 
 	if (code == CTL_EXIT_OK)
 		return code;
-	return output_fail(
-		code <= CTL_EXIT_UNKNOWN ? (enum ctl_exit)code : CTL_EXIT_FAILED, "CAIRN-0926",
-		"correct the cause shown above, then run the command again",
-		"the membership change for %s did not complete", plan_node_name(&e->host));
+	return output_fail(code <= CTL_EXIT_UNKNOWN ? (enum ctl_exit)code : CTL_EXIT_FAILED,
+			   ERROR_NODES_NOT_IN_SERVICE,
+			   "correct the cause shown above, then run the command again",
+			   "the membership change for %s did not complete",
+			   plan_node_name(&e->host));
 }
 
 static const char *wait_option(const struct extend *e)
@@ -594,7 +597,7 @@ static int await_service(struct extend *e)
 		    members_node_settled(e->status, e->host.node) && !member_of(e, e->old_node))
 			return CTL_EXIT_OK;
 		if (!waiter_pause(&waiter))
-			return output_fail(CTL_EXIT_FAILED, "CAIRN-0926",
+			return output_fail(CTL_EXIT_FAILED, ERROR_NODES_NOT_IN_SERVICE,
 					   "check cairnctl status, then run the command again",
 					   "the change is not complete; %s is %s",
 					   plan_node_name(&e->host),
@@ -723,7 +726,7 @@ static int change_node(const struct extend *e, const char *verb, const json_t *s
 		output_note("%s: copying what has changed meanwhile:%s", fleet_name(&e->host),
 			    list);
 		if (hosts_run(NULL, words, &c))
-			return output_fail(CTL_EXIT_FAILED, "CAIRN-0926",
+			return output_fail(CTL_EXIT_FAILED, ERROR_NODES_NOT_IN_SERVICE,
 					   pool_text("run: cairnctl config %s%s", verb, list),
 					   "%s is in service, but still has the previous settings",
 					   plan_node_name(&e->host));
@@ -846,7 +849,7 @@ int provision_replace(const struct ctl_call *call)
 
 	if (!host)
 		return output_fail(
-			CTL_EXIT_USAGE, "CAIRN-0930",
+			CTL_EXIT_USAGE, ERROR_CONTEXT_INVALID,
 			pool_text("name its machine, as in: cairnctl node replace %s root@%s", old,
 				  old),
 			"neither a context nor --hosts has the host of node '%s'", old);

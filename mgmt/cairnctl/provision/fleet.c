@@ -10,6 +10,7 @@
 #include "mgmt/cli/members.h"
 #include "mgmt/cli/pool.h"
 #include "mgmt/cli/ssh.h"
+#include "mgmt/common/error_id.h"
 #include "mgmt/os/waiter.h"
 
 #define POLL_MS	    500u
@@ -36,7 +37,7 @@ int fleet_of_option(const struct ctl_call *call, struct fleet_host hosts[NODES_M
 
 	*ret_count = 0;
 	if (!args_option(call, "hosts"))
-		return output_fail(CTL_EXIT_USAGE, "CAIRN-0930",
+		return output_fail(CTL_EXIT_USAGE, ERROR_CONTEXT_INVALID,
 				   "pass --context NAME, or --hosts root@a,root@b,root@c",
 				   "'%s' needs the hosts of all nodes", call->command->path);
 	int rc = hosts_sockets(args_option(call, "hosts"), &sockets);
@@ -124,9 +125,9 @@ int fleet_stage(struct fleet_host *host, const char *config, const char *keys, b
 	int rc = fleet_step(host, 1, "stage");
 
 	if (!rc && ask_number(host->response, "versions_above") != host->versions_above)
-		return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0921", "upgrade Cairn on that machine",
-				   "%s: --from-backup needs release 0.4.0 or later",
-				   fleet_name(host));
+		return output_fail(
+			CTL_EXIT_CONFLICT, ERROR_HOST_UNSUITABLE, "upgrade Cairn on that machine",
+			"%s: --from-backup needs release 0.4.0 or later", fleet_name(host));
 	return rc;
 }
 
@@ -196,10 +197,10 @@ int fleet_refuse(const struct fleet_host *host)
 	const char *cure = fleet_is_appliance(host) ? STEP_CURE_APPLIANCE : STEP_CURE_SERVER;
 
 	if (fleet_state_is(host, STEP_OCCUPIED))
-		return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0922", cure,
+		return output_fail(CTL_EXIT_CONFLICT, ERROR_HOST_IN_USE, cure,
 				   "%s already has %s; nothing was changed", fleet_name(host),
 				   ask_text(host->facts, "obstacle", "data"));
-	return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0922", cure,
+	return output_fail(CTL_EXIT_CONFLICT, ERROR_HOST_IN_USE, cure,
 			   "%s is configured as node %" PRIu64
 			   " of cluster %s%s; nothing was changed",
 			   fleet_name(host), ask_number(host->facts, "node"),
@@ -274,7 +275,7 @@ int fleet_await(const struct fleet_host *hosts, size_t count, uint64_t end_ms, b
 			return CTL_EXIT_OK;
 		}
 		if (now_ms >= end_ms)
-			return output_fail(CTL_EXIT_FAILED, "CAIRN-0926",
+			return output_fail(CTL_EXIT_FAILED, ERROR_NODES_NOT_IN_SERVICE,
 					   "check that the nodes can exchange UDP datagrams on one "
 					   "port per shard from 7400, then run the command again",
 					   "the cluster is still %s:\n%s", state, c.errors);

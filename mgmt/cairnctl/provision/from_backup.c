@@ -19,6 +19,7 @@
 #include "mgmt/cli/backup_argument.h"
 #include "mgmt/cli/chosen.h"
 #include "mgmt/cli/ssh.h"
+#include "mgmt/common/error_id.h"
 #include "mgmt/common/footprint.h"
 #include "mgmt/kv/redis_users.h"
 #include "mgmt/os/process.h"
@@ -43,7 +44,8 @@ static void visit(void *context, const struct backup_record *r)
 
 static int fail_chain(const struct backup_chain *c, int error)
 {
-	return c->piped ? output_fail(CTL_EXIT_FAILED, "CAIRN-0433", "save the backup to a file",
+	return c->piped ? output_fail(CTL_EXIT_FAILED, ERROR_BACKUP_INVALID,
+				      "save the backup to a file",
 				      "--from-backup cannot read a pipe")
 			: backup_source_fail(c, error, output_feedback());
 }
@@ -74,7 +76,7 @@ int from_backup_open(const struct ctl_call *call, struct from_backup *b)
 	if (!rc)
 		rc = verify(b);
 	if (!rc && json_object_get(b->description, "keys") && args_option(call, "encrypt"))
-		return output_fail(CTL_EXIT_USAGE, "CAIRN-0945",
+		return output_fail(CTL_EXIT_USAGE, ERROR_FROM_BACKUP_INCOMPLETE,
 				   "omit it, and run cairnctl keys set --encrypt afterwards",
 				   "--encrypt does not apply, because the backup has a key file");
 	return rc;
@@ -171,7 +173,7 @@ static int check_sizes(const struct from_backup *b, const json_t *settings)
 
 	if (bytes >= b->needs.bytes && c->memory_keys_max >= b->needs.keys)
 		return CTL_EXIT_OK;
-	return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0924",
+	return output_fail(CTL_EXIT_CONFLICT, ERROR_HOST_TOO_SMALL,
 			   "omit or raise --set memory.value_bytes, memory.keys_max and "
 			   "storage.wal_bytes",
 			   "the backup needs more than %" PRIu64 " MiB and %" PRIu64
@@ -328,7 +330,7 @@ int from_backup_check(const struct ctl_call *call, struct from_backup *b,
 	if (rc || is_planned_for(b, cluster))
 		return rc;
 	return output_fail(
-		CTL_EXIT_CONFLICT, "CAIRN-0945",
+		CTL_EXIT_CONFLICT, ERROR_FROM_BACKUP_INCOMPLETE,
 		"specify the file or --until with which the cluster was begun, or use "
 		"other machines; cairnctl backups restore restores into a running cluster",
 		"%s belongs to cluster %s, which was not created from this backup; "
@@ -378,7 +380,7 @@ static int send_backup(struct from_backup *b, const struct fleet_host *host)
 		return fail_chain(&b->chain, error);
 	return code == 0
 		       ? CTL_EXIT_OK
-		       : output_fail(CTL_EXIT_FAILED, "CAIRN-0945",
+		       : output_fail(CTL_EXIT_FAILED, ERROR_FROM_BACKUP_INCOMPLETE,
 				     "correct the cause shown above, then run this command again",
 				     "the restore is incomplete, and the cluster refuses clients");
 }
@@ -400,7 +402,7 @@ int from_backup_restore(struct from_backup *b, const struct fleet_host *host, ui
 			break;
 		}
 		if (!waiter_pause(&waiter))
-			return output_fail(CTL_EXIT_FAILED, "CAIRN-0926",
+			return output_fail(CTL_EXIT_FAILED, ERROR_NODES_NOT_IN_SERVICE,
 					   "correct the cause, then run the command again",
 					   "the cluster is not ready for the restore:\n%s",
 					   c.errors);

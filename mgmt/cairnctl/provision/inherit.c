@@ -11,6 +11,7 @@
 #include "mgmt/cairnctl/provision/step.h"
 #include "mgmt/cli/ask.h"
 #include "mgmt/cli/pool.h"
+#include "mgmt/common/error_id.h"
 
 #define NETWORK_BITS_MIN 16 /* that two addresses share if they are on one network */
 
@@ -119,7 +120,7 @@ static int inherit_file(const struct fleet_host *host, json_t *settings, json_t 
 	}
 	if (!json_is_string(json_object_get(files, file)))
 		return output_fail(
-			CTL_EXIT_CONFLICT, "CAIRN-0933",
+			CTL_EXIT_CONFLICT, ERROR_NODE_NOT_ADMITTED,
 			pool_text(
 				"upgrade the cluster, or put the file on %s and pass --set %s=PATH",
 				fleet_name(host), setting),
@@ -140,7 +141,7 @@ static int inherit_tls(const struct fleet_host *model, const struct fleet_host *
 	if (rc || !certificate || !covers(certificate, model, model->settings) ||
 	    covers(certificate, host, settings))
 		return rc;
-	return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0933",
+	return output_fail(CTL_EXIT_CONFLICT, ERROR_NODE_NOT_ADMITTED,
 			   "pass --certificate FILE, or first install one that names the new host "
 			   "with cairnctl cluster tls",
 			   "the TLS certificate names %s but not %s; nothing was changed",
@@ -195,7 +196,7 @@ int inherit_settings(const struct fleet_host *model, const struct fleet_host *ho
 			plan_set_text(settings, name, translate(model, host, text));
 		else
 			return output_fail(
-				CTL_EXIT_CONFLICT, "CAIRN-0933",
+				CTL_EXIT_CONFLICT, ERROR_NODE_NOT_ADMITTED,
 				pool_text("give the new node's value with --set %s=VALUE", name),
 				"%s has %s = \"%s\", which has no counterpart on %s; nothing was "
 				"changed",

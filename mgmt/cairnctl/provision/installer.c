@@ -10,6 +10,7 @@
 #include "mgmt/cli/members.h"
 #include "mgmt/cli/pool.h"
 #include "mgmt/cli/ssh.h"
+#include "mgmt/common/error_id.h"
 #include "mgmt/kv/kv_signal.h"
 #include "mgmt/os/waiter.h"
 
@@ -27,7 +28,7 @@ extern const char installer_sh[]; /* generated from installer.sh */
 static int fail_files(const struct installer *i, const char *what)
 {
 	return output_fail(
-		CTL_EXIT_USAGE, "CAIRN-0936",
+		CTL_EXIT_USAGE, ERROR_UPGRADE_UNSUITABLE,
 		"name the files of one release, for every kind of machine in the cluster",
 		"%s needs exactly one %s; nothing was changed", i->host.name, what);
 }
@@ -85,7 +86,7 @@ static int query_server(const struct installer *i, const char **ret_facts)
 
 	if (run_script(i, "inspect", NULL, "/dev/null", &c) != 0 ||
 	    !find_fact(c.output, "format") || !find_fact(c.output, "architecture"))
-		return output_fail(CTL_EXIT_UNREACHABLE, "CAIRN-0921",
+		return output_fail(CTL_EXIT_UNREACHABLE, ERROR_HOST_UNSUITABLE,
 				   "if the machine is rebooting, wait for it; a server needs a "
 				   "shell as root, or sudo without a password",
 				   "cannot inspect %s; nothing was changed", i->host.name);
@@ -129,10 +130,10 @@ static int inspect_server(struct installer *i, const json_t *files)
 
 	i->from = find_fact(facts, NODE_PACKAGE);
 	if (!i->from)
-		return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0936", "upgrade its binaries by hand",
-				   "%s does not have the package " NODE_PACKAGE
-				   "; nothing was changed",
-				   i->host.name);
+		return output_fail(
+			CTL_EXIT_CONFLICT, ERROR_UPGRADE_UNSUITABLE, "upgrade its binaries by hand",
+			"%s does not have the package " NODE_PACKAGE "; nothing was changed",
+			i->host.name);
 	const json_t *suitable = find_files(files, facts, format, NULL);
 
 	json_array_foreach(suitable, k, file)
@@ -156,7 +157,7 @@ static int inspect_server(struct installer *i, const json_t *files)
 
 static int fail_step(const struct installer *i, const char *what)
 {
-	return output_fail(CTL_EXIT_FAILED, "CAIRN-0937", RETRY,
+	return output_fail(CTL_EXIT_FAILED, ERROR_UPGRADE_STOPPED, RETRY,
 			   "stopped at %s, because %s; no further node was changed", i->host.name,
 			   what);
 }
@@ -233,7 +234,7 @@ static int inspect_fresh(struct installer *i, const json_t *files)
 	if (rc || (present && (configured || !find_fact(facts, "begun"))))
 		return rc;
 	if (configured)
-		return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0922",
+		return output_fail(CTL_EXIT_CONFLICT, ERROR_HOST_IN_USE,
 				   "install Cairn by hand to start that node again, or delete its "
 				   "files in /etc/cairn and its data",
 				   "%s has the node.toml of an earlier node; nothing was changed",
@@ -296,7 +297,7 @@ int installer_supply(const struct ctl_call *call, const struct fleet_host *hosts
 	for (size_t k = 0; k < fresh; k++)
 		output_note("%s: would install %s", servers[k].host.name,
 			    ask_text(json_array_get(servers[k].files, 0), "path", ""));
-	return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0921",
+	return output_fail(CTL_EXIT_CONFLICT, ERROR_HOST_UNSUITABLE,
 			   "omit --dry-run, or install Cairn on the servers first",
 			   "there is no plan until %s has Cairn; nothing was changed",
 			   servers[0].host.name);
@@ -357,9 +358,10 @@ static int inspect_appliance(struct installer *i, const json_t *files, const jso
 	i->from = ask_text(running, "release", "?");
 	i->to = ask_text(json_array_get(i->files, 0), "version", "");
 	if (is_release(running, i->to) && members_state_is(running, "TRIAL"))
-		return output_fail(
-			CTL_EXIT_CONFLICT, "CAIRN-0937", "run the command again in a few minutes",
-			"%s is still trying the new image; nothing was changed", i->host.name);
+		return output_fail(CTL_EXIT_CONFLICT, ERROR_UPGRADE_STOPPED,
+				   "run the command again in a few minutes",
+				   "%s is still trying the new image; nothing was changed",
+				   i->host.name);
 	if (is_release(running, i->to))
 		i->state = INSTALLER_CURRENT;
 	return CTL_EXIT_OK;

@@ -14,6 +14,7 @@
 #include "mgmt/cli/members.h"
 #include "mgmt/cli/pool.h"
 #include "mgmt/cli/user.h"
+#include "mgmt/common/error_id.h"
 
 #define PREFIX_BITS 24u
 
@@ -73,7 +74,8 @@ static int check_address(const char *text)
 {
 	if (parse(text).ip != 0)
 		return CTL_EXIT_OK;
-	return output_fail(CTL_EXIT_USAGE, "CAIRN-0920", "use an address such as 10.77.0.1/24",
+	return output_fail(CTL_EXIT_USAGE, ERROR_PLAN_INVALID,
+			   "use an address such as 10.77.0.1/24",
 			   "'%s' is not an IPv4 host address", text);
 }
 
@@ -85,7 +87,7 @@ static int use_udp(struct fleet_host *host, const char *given)
 		host, (struct config_net_address) { given ? parse(given).ip : 0, 32 });
 	if (host->address)
 		return CTL_EXIT_OK;
-	return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0923",
+	return output_fail(CTL_EXIT_CONFLICT, ERROR_HOST_NETWORK,
 			   "the udp: device needs an IPv4 address of the host itself",
 			   "%s does not have %s; nothing was changed", fleet_name(host),
 			   given ? given : "an IPv4 address");
@@ -182,9 +184,10 @@ static bool saw(const json_t *port, const char *set, const char *what)
 
 static int fail_in_use(const char *address, const char *option)
 {
-	return output_fail(
-		CTL_EXIT_CONFLICT, "CAIRN-0923", pool_text("choose another with --%s", option),
-		"the address %s is in use on the data network; nothing was changed", address);
+	return output_fail(CTL_EXIT_CONFLICT, ERROR_HOST_NETWORK,
+			   pool_text("choose another with --%s", option),
+			   "the address %s is in use on the data network; nothing was changed",
+			   address);
 }
 
 /* ---- a new cluster --------------------------------------------------------------------------- */
@@ -278,7 +281,7 @@ static int read_addresses(const char *list, struct fleet_host *hosts, size_t cou
 		const char *text = pool_text("%.*s", (int)bytes, list);
 
 		if ((list[bytes] == ',') != (i + 1 < count))
-			return output_fail(CTL_EXIT_USAGE, "CAIRN-0920",
+			return output_fail(CTL_EXIT_USAGE, ERROR_PLAN_INVALID,
 					   "list one address per host, in the same order",
 					   "--addresses must have %zu comma-separated addresses",
 					   count);
@@ -297,7 +300,7 @@ static int check_distinct(const struct fleet_host *hosts, size_t count)
 		for (size_t j = 0; j < i; j++)
 			if (strcmp(plan_ip(&hosts[i]), plan_ip(&hosts[j])) == 0)
 				return output_fail(
-					CTL_EXIT_USAGE, "CAIRN-0923",
+					CTL_EXIT_USAGE, ERROR_HOST_NETWORK,
 					"list each machine once, or choose with --addresses",
 					"%s and %s have the same address, %s; nothing was changed",
 					hosts[j].name, hosts[i].name, plan_ip(&hosts[i]));
@@ -355,7 +358,7 @@ int network_choose(const struct ctl_call *call, struct fleet_host *hosts, size_t
 		rc = try_bypass(hosts, count, named_device(call), &obstacle);
 	if (!rc && obstacle && (device || list))
 		return output_fail(
-			CTL_EXIT_CONFLICT, "CAIRN-0923",
+			CTL_EXIT_CONFLICT, ERROR_HOST_NETWORK,
 			"check cairnctl nic list, the cables and net.vlan, or omit --device and "
 			"--addresses to use the hosts' own addresses",
 			"cannot use a dedicated data network: %s; nothing was changed", obstacle);
@@ -434,7 +437,7 @@ int network_choose_joining(const struct ctl_call *call, struct fleet_host *host,
 		return rc;
 	if (nearby && !device && !given)
 		return use_udp(host, nearby);
-	return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0923",
+	return output_fail(CTL_EXIT_CONFLICT, ERROR_HOST_NETWORK,
 			   "connect a spare NIC to the data network, or pass an --address of the "
 			   "host from which the nodes are reachable",
 			   "%s has no NIC that reaches the other nodes; nothing was changed",
@@ -446,7 +449,7 @@ int network_choose_joining(const struct ctl_call *call, struct fleet_host *host,
 static int fail_address(const struct fleet_host *host, const char *device)
 {
 	return output_fail(
-		CTL_EXIT_USAGE, "CAIRN-0923",
+		CTL_EXIT_USAGE, ERROR_HOST_NETWORK,
 		"pass --addresses with an unused address for each node, in the order of their IDs, "
 		"as in 10.0.1.51/24,10.0.1.52/24,10.0.1.53/24",
 		"with %s, the node on %s cannot share the host's address %s; nothing was changed",
@@ -464,7 +467,7 @@ static const char *shared_interface(const struct fleet_host *host)
 static int offer_sharing(const struct fleet_host *host)
 {
 	return output_fail(
-		CTL_EXIT_CONFLICT, "CAIRN-0923",
+		CTL_EXIT_CONFLICT, ERROR_HOST_NETWORK,
 		pool_text("to share the host's NIC, run 'cairnctl cluster device af_xdp:%s' with "
 			  "--addresses and an unused address for each node",
 			  shared_interface(host)),
@@ -515,7 +518,7 @@ int network_choose_moving(struct fleet_host *host, const char *device, const cha
 		host->device = device;
 	if (rc || host->device)
 		return rc;
-	return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0923",
+	return output_fail(CTL_EXIT_CONFLICT, ERROR_HOST_NETWORK,
 			   "check cairnctl nic list, and connect the NIC to the nodes' present "
 			   "network or pass --set net.gateway=ROUTER or net.vlan=ID",
 			   "%s has no %s that reaches the other nodes; nothing was changed",
@@ -588,7 +591,7 @@ int network_check_firewall(struct fleet_host *hosts, size_t count, const struct 
 
 		if (blocked)
 			return output_fail(
-				CTL_EXIT_CONFLICT, "CAIRN-0939",
+				CTL_EXIT_CONFLICT, ERROR_PROBE_LOST,
 				pool_text("allow UDP ports %" PRIu64 " to %" PRIu64 " between the "
 					  "nodes, in their firewalls and in any security group",
 					  port, port + shards - 1),

@@ -10,6 +10,7 @@
 #include "mgmt/cairnctl/provision/provision.h"
 #include "mgmt/cairnctl/provision/step.h"
 #include "mgmt/cli/pool.h"
+#include "mgmt/common/error_id.h"
 
 static const struct nic *find_nic(const char *device)
 {
@@ -86,7 +87,7 @@ static int bind_all(const char *const *devices, uint32_t count)
 
 		if (failure)
 			rc = output_fail(
-				CTL_EXIT_FAILED, "CAIRN-0925",
+				CTL_EXIT_FAILED, ERROR_HOST_SETUP_FAILED,
 				"run the command as root; cairnctl nic list shows the NICs", "%s",
 				failure);
 	}
@@ -123,7 +124,8 @@ int provision_nic_bind(const struct ctl_call *call)
 	char real[PATH_MAX];
 
 	if ((path != NULL) == (call->argument_count > 0))
-		return output_fail(CTL_EXIT_USAGE, "CAIRN-0920", "cairnctl nic list shows the NICs",
+		return output_fail(CTL_EXIT_USAGE, ERROR_PLAN_INVALID,
+				   "cairnctl nic list shows the NICs",
 				   "specify either devices or --config FILE");
 	if (!path)
 		return bind_all(call->argument, call->argument_count);

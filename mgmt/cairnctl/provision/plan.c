@@ -10,6 +10,7 @@
 #include "mgmt/cli/ask.h"
 #include "mgmt/cli/pool.h"
 #include "mgmt/common/config_keys.h"
+#include "mgmt/common/error_id.h"
 #include "mgmt/common/footprint.h"
 
 #define MIB		 (1ull << 20)
@@ -105,13 +106,13 @@ int plan_assign(const char *text, json_t *settings)
 		index++;
 	if (!equals || index == config_key_count() || strchr(text, '\n'))
 		return output_fail(
-			CTL_EXIT_USAGE, "CAIRN-0920",
+			CTL_EXIT_USAGE, ERROR_PLAN_INVALID,
 			"use SECTION.NAME=VALUE, such as memory.value_bytes=4GiB; cairnd "
 			"--print-config-reference lists the settings",
 			"--set '%s' does not assign a setting", text);
 	for (size_t i = 0; i < ARRAY_LEN(chosen); i++)
 		if (strcmp(chosen[i], name) == 0)
-			return output_fail(CTL_EXIT_USAGE, "CAIRN-0920",
+			return output_fail(CTL_EXIT_USAGE, ERROR_PLAN_INVALID,
 					   "omit it, or use the command's own option for it",
 					   "--set cannot change %s", name);
 	config_defaults(&c);
@@ -120,8 +121,8 @@ int plan_assign(const char *text, json_t *settings)
 	else
 		set_toml(settings, name, equals + 1);
 	if (parse(settings, &c, &p) < 0)
-		return output_fail(CTL_EXIT_USAGE, "CAIRN-0920", p.cure, "--set '%s': %s", text,
-				   p.text);
+		return output_fail(CTL_EXIT_USAGE, ERROR_PLAN_INVALID, p.cure, "--set '%s': %s",
+				   text, p.text);
 	return CTL_EXIT_OK;
 }
 
@@ -258,14 +259,14 @@ static int check_capacity(const struct fleet_host *host, const struct config *c)
 	uint64_t free_disk = ask_number(host->facts, "disk_bytes");
 
 	if (!host->witness && memory > free_memory)
-		return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0924",
+		return output_fail(CTL_EXIT_CONFLICT, ERROR_HOST_TOO_SMALL,
 				   "use a larger machine, or --set memory.value_bytes=SIZE",
 				   "%s has %" PRIu64
 				   " MiB of free memory, but the node needs %" PRIu64
 				   " MiB; nothing was changed",
 				   fleet_name(host), free_memory >> 20, memory >> 20);
 	if (logs > free_disk)
-		return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0924",
+		return output_fail(CTL_EXIT_CONFLICT, ERROR_HOST_TOO_SMALL,
 				   "free some space, or use --set storage.wal_bytes=SIZE",
 				   "%s has %" PRIu64 " MiB free in %s, but the logs%s need %" PRIu64
 				   " MiB; nothing was changed",
@@ -350,7 +351,7 @@ int plan_configure(struct fleet_host *host, const json_t *shared, const struct f
 		text = pool_text("%s%s", text, peer_block(&peers[i]));
 	if (config_parse_text(text, strlen(text), "node.toml", &c, &p) < 0 ||
 	    config_validate(&c, "node.toml", &p) < 0)
-		return output_fail(CTL_EXIT_USAGE, "CAIRN-0920", p.cure,
+		return output_fail(CTL_EXIT_USAGE, ERROR_PLAN_INVALID, p.cure,
 				   "the configuration for %s is invalid: %s", fleet_name(host),
 				   p.text);
 	*ret_config = text;
@@ -404,7 +405,7 @@ const char *plan_difference(const struct ctl_call *call, const struct fleet_host
 
 int plan_refuse(const struct fleet_host *host, const char *difference)
 {
-	return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0922",
+	return output_fail(CTL_EXIT_CONFLICT, ERROR_HOST_IN_USE,
 			   "run the command again without that option; cairnctl config set can "
 			   "change most settings afterwards",
 			   "%s is already set up with %s; nothing was changed", fleet_name(host),

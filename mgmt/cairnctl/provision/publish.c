@@ -9,6 +9,7 @@
 #include "mgmt/cli/hosts.h"
 #include "mgmt/cli/members.h"
 #include "mgmt/cli/pool.h"
+#include "mgmt/common/error_id.h"
 #include "mgmt/os/waiter.h"
 #include "mgmt/shared/shared_config.h"
 
@@ -38,9 +39,10 @@ static int keep_host(struct publish *p, struct fleet_host found, const json_t *s
 	const char *host = found.name, *cluster = context_cluster_of(status);
 
 	if (p->status && cluster[0] && strcmp(cluster, context_cluster_of(p->status)) != 0)
-		return output_fail(
-			CTL_EXIT_CONFLICT, "CAIRN-0932", "correct the context or --hosts",
-			"%s belongs to another cluster, %s; nothing was changed", host, cluster);
+		return output_fail(CTL_EXIT_CONFLICT, ERROR_CONTEXT_UNREACHABLE,
+				   "correct the context or --hosts",
+				   "%s belongs to another cluster, %s; nothing was changed", host,
+				   cluster);
 	if (is_shared && !members_have_quorum(status)) {
 		output_note("%s: skipped: %s", host,
 			    ask_trouble(status) ? ask_trouble(status)
@@ -89,10 +91,11 @@ int publish_select(struct publish *p)
 		rc = keep_host(p, p->hosts[i], json_array_get(statuses, i), is_shared);
 	if (!rc && p->count == 0)
 		return output_fail(
-			CTL_EXIT_UNREACHABLE, "CAIRN-0950", "start a majority of the nodes",
+			CTL_EXIT_UNREACHABLE, ERROR_SHARED_NO_QUORUM,
+			"start a majority of the nodes",
 			"no host can reach a majority of the cluster; nothing was changed");
 	if (!rc && !is_shared && context_in_use() && names_of(p->status, ~reached)[0])
-		return output_fail(CTL_EXIT_UNREACHABLE, "CAIRN-0950",
+		return output_fail(CTL_EXIT_UNREACHABLE, ERROR_SHARED_NO_QUORUM,
 				   "start that node, or add its host with cairnctl context set",
 				   "cannot reach %s, which catches up only with authentication and "
 				   "cluster version 0.5.0; nothing was changed",

@@ -9,6 +9,7 @@
 #include "mgmt/cli/ask.h"
 #include "mgmt/cli/output.h"
 #include "mgmt/cli/pool.h"
+#include "mgmt/common/error_id.h"
 
 #define WORD_BYTES 64u /* for the %63 conversions below */
 
@@ -76,7 +77,7 @@ static json_t *identify_image(const char *path)
 
 static int fail(const char *path, const char *reason)
 {
-	return output_fail(CTL_EXIT_USAGE, "CAIRN-0936",
+	return output_fail(CTL_EXIT_USAGE, ERROR_UPGRADE_UNSUITABLE,
 			   "name the release's .deb, .rpm, .tar.gz or .efi files, under their "
 			   "original names",
 			   "'%s': %s; nothing was changed", path, reason);

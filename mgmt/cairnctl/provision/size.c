@@ -6,6 +6,7 @@
 #include "mgmt/cairnctl/provision/plan.h"
 #include "mgmt/cairnctl/provision/provision.h"
 #include "mgmt/cli/pool.h"
+#include "mgmt/common/error_id.h"
 #include "mgmt/common/footprint.h"
 #include "mgmt/common/size.h"
 #include "mgmt/hosted/hosted_catalog.h"
@@ -63,7 +64,7 @@ static int read_keys(const struct ctl_call *call, struct demand *d)
 	if ((count != 0) != (args_option(call, "value-size") != NULL) ||
 	    (count == 0 && !args_option(call, "hosted")))
 		return output_fail(
-			CTL_EXIT_USAGE, "CAIRN-0920",
+			CTL_EXIT_USAGE, ERROR_PLAN_INVALID,
 			"for example: cairnctl cluster size --keys 1000000 --value-size 200",
 			"describe the data with both --keys and --value-size, or with --hosted");
 	add_keys(d, count, (uint32_t)key_bytes, (uint32_t)value_bytes);
@@ -80,13 +81,14 @@ static int read_hosted(const struct ctl_call *call, bool spills, struct demand *
 			continue;
 		if (!size_parse(call->value[i], &budget) || budget < HOSTED_MEMORY_MIN ||
 		    budget > HOSTED_MEMORY_MAX)
-			return output_fail(CTL_EXIT_USAGE, "CAIRN-0920",
+			return output_fail(CTL_EXIT_USAGE, ERROR_PLAN_INVALID,
 					   "give the database's --memory, such as 1GiB",
 					   "--hosted '%s' is not a size from %llu MiB to %llu GiB",
 					   call->value[i], HOSTED_MEMORY_MIN / MIB,
 					   HOSTED_MEMORY_MAX / MIB / 1024);
 		if (++count > HOSTED_MAX)
-			return output_fail(CTL_EXIT_USAGE, "CAIRN-0920", "plan a second cluster",
+			return output_fail(CTL_EXIT_USAGE, ERROR_PLAN_INVALID,
+					   "plan a second cluster",
 					   "a cluster has at most %u hosted databases", HOSTED_MAX);
 		hosted_set_memory(&database, budget);
 		d->keys += database.reserved_keys;
@@ -115,12 +117,12 @@ static int choose(const struct demand *d, json_t *settings, const char **ret_opt
 	int rc = CTL_EXIT_OK;
 
 	if (values > VALUES_MAX)
-		return output_fail(CTL_EXIT_USAGE, "CAIRN-0920", "split it among several clusters",
-				   "the data needs %" PRIu64
-				   " GiB, but a node holds at most %llu GiB",
-				   values >> 30, VALUES_MAX >> 30);
+		return output_fail(
+			CTL_EXIT_USAGE, ERROR_PLAN_INVALID, "split it among several clusters",
+			"the data needs %" PRIu64 " GiB, but a node holds at most %llu GiB",
+			values >> 30, VALUES_MAX >> 30);
 	if (shards != 0 && shards < workers)
-		return output_fail(CTL_EXIT_USAGE, "CAIRN-0920",
+		return output_fail(CTL_EXIT_USAGE, ERROR_PLAN_INVALID,
 				   "give each worker at least one shard",
 				   "cpu.workers = %" PRIu64 " exceeds cluster.shards = %" PRIu64,
 				   workers, shards);
@@ -140,7 +142,7 @@ static int choose(const struct demand *d, json_t *settings, const char **ret_opt
 
 	for (size_t i = 0; i < ARRAY_LEN(chosen) && !rc; i++) {
 		if (i != 0 && json_object_get(settings, chosen[i][0]))
-			return output_fail(CTL_EXIT_USAGE, "CAIRN-0920", "omit it",
+			return output_fail(CTL_EXIT_USAGE, ERROR_PLAN_INVALID, "omit it",
 					   "--set cannot change %s, which this command computes",
 					   chosen[i][0]);
 		rc = plan_assign(pool_text("%s=%s", chosen[i][0], chosen[i][1]), settings);

@@ -16,6 +16,7 @@
 #include "mgmt/cli/pool.h"
 #include "mgmt/cli/process.h"
 #include "mgmt/cli/user.h"
+#include "mgmt/common/error_id.h"
 #include "mgmt/credentials/key_file.h"
 #include "replication/core/base.h"
 
@@ -69,7 +70,7 @@ static json_t *run_as_root(const json_t *request, bool appliance)
 	/* Even cairnctl status may run "share", which changes nothing on this machine. */
 	if (lock < 0 ||
 	    (strcmp(name, "share") != 0 && TEMP_FAILURE_RETRY(flock(lock, LOCK_EX)) < 0))
-		return step_error(CTL_EXIT_FAILED, "CAIRN-0925", "make /run writable",
+		return step_error(CTL_EXIT_FAILED, ERROR_HOST_SETUP_FAILED, "make /run writable",
 				  pool_text("cannot lock " LOCK_PATH ": %s", strerror(errno)));
 	m.appliance = appliance;
 	m.config_path = appliance ? "/data/config/node.toml" : CTL_CONFIG_PACKAGED;
@@ -78,7 +79,7 @@ static json_t *run_as_root(const json_t *request, bool appliance)
 	for (size_t i = 0; i < ARRAY_LEN(steps); i++)
 		if (strcmp(steps[i].name, name) == 0)
 			return steps[i].run(&m, request);
-	return step_error(CTL_EXIT_USAGE, "CAIRN-0921",
+	return step_error(CTL_EXIT_USAGE, ERROR_HOST_UNSUITABLE,
 			  "install the same release of Cairn on both machines",
 			  pool_text("'%s' is not a provisioning step", name));
 }
@@ -87,8 +88,9 @@ static json_t *parse_response(const char *text, const char *cure, const char *fa
 {
 	json_t *response = text ? pool_keep(json_loads(text, 0, NULL)) : NULL;
 
-	return json_is_object(response) ? response
-					: step_error(CTL_EXIT_DENIED, "CAIRN-0921", cure, failure);
+	return json_is_object(response)
+		       ? response
+		       : step_error(CTL_EXIT_DENIED, ERROR_HOST_UNSUITABLE, cure, failure);
 }
 
 /* The appliance runs this command as root for the members of the group cairn. */
@@ -133,7 +135,7 @@ static json_t *run(const struct ctl_call *call, json_t *request)
 	if (connection && sscanf(connection, "%*s %*s %63s", server) == 1)
 		json_object_set_new(request, "reached_at", json_string(server));
 	if (call->by && !appliance)
-		return step_error(CTL_EXIT_DENIED, "CAIRN-0905",
+		return step_error(CTL_EXIT_DENIED, ERROR_SSH_KEY_RESTRICTED,
 				  "log in as root, with an SSH key that has no forced command",
 				  "a restricted SSH key can provision only an appliance");
 	if (geteuid() == 0)
@@ -150,13 +152,14 @@ int provision_step(const struct ctl_call *call)
 
 	/* The audit record shows only the arguments. */
 	if (call->by && call->argument_count == 0)
-		return output_fail(CTL_EXIT_USAGE, "CAIRN-0920", "run: cairnctl provision STEP",
+		return output_fail(CTL_EXIT_USAGE, ERROR_PLAN_INVALID,
+				   "run: cairnctl provision STEP",
 				   "a restricted SSH key must name the step as an argument");
 	fd = user_open("-", &unused);
 	text = fd < 0 || user_is_terminal(STDIN_FILENO) ? NULL : pool_read(fd);
 	request = text ? pool_keep(json_loads(text, 0, NULL)) : NULL;
 	if (!json_is_object(request))
-		return output_fail(CTL_EXIT_USAGE, "CAIRN-0920",
+		return output_fail(CTL_EXIT_USAGE, ERROR_PLAN_INVALID,
 				   "use cairnctl cluster create, node add or node replace",
 				   "standard input is not a provisioning request");
 	printf("%s\n", pool_dump(run(call, request)));

@@ -19,6 +19,7 @@
 #include "mgmt/cli/ask.h"
 #include "mgmt/cli/pool.h"
 #include "mgmt/common/backup_schedule.h"
+#include "mgmt/common/error_id.h"
 #include "mgmt/common/pages.h"
 #include "mgmt/common/service_link.h"
 #include "mgmt/common/streams.h"
@@ -34,7 +35,7 @@
 
 static json_t *fail(const char *text)
 {
-	return step_error(CTL_EXIT_FAILED, "CAIRN-0925", RETRY, text);
+	return step_error(CTL_EXIT_FAILED, ERROR_HOST_SETUP_FAILED, RETRY, text);
 }
 
 static json_t *rename_durably(const char *from, const char *to)
@@ -71,7 +72,7 @@ static json_t *run(const char *const *argv)
 
 static json_t *fail_changed(const struct step_machine *m)
 {
-	return step_error(CTL_EXIT_CONFLICT, "CAIRN-0922",
+	return step_error(CTL_EXIT_CONFLICT, ERROR_HOST_IN_USE,
 			  "list each machine once, and run one command at a time",
 			  pool_text("the machine has changed since it was inspected, and is now %s",
 				    m->state));
@@ -100,9 +101,9 @@ json_t *step_stage(struct step_machine *m, const json_t *request)
 
 	if (config_parse_text(text, strlen(text), "node.toml", &next, &p) < 0 ||
 	    config_validate(&next, "node.toml", &p) < 0)
-		return step_error(CTL_EXIT_USAGE, "CAIRN-0920", p.cure, p.text);
+		return step_error(CTL_EXIT_USAGE, ERROR_PLAN_INVALID, p.cure, p.text);
 	if (json_object_get(request, "by") && names_paths(&next))
-		return step_error(CTL_EXIT_DENIED, "CAIRN-0905", "omit the setting",
+		return step_error(CTL_EXIT_DENIED, ERROR_SSH_KEY_RESTRICTED, "omit the setting",
 				  "an operator's SSH key cannot set sockets, endpoints or files");
 	error = step_read_state(m, next.node_data);
 	if (error)
@@ -111,7 +112,7 @@ json_t *step_stage(struct step_machine *m, const json_t *request)
 	    strcmp(step_cluster(m), ask_text(request, "previous", "")) != 0)
 		return fail_changed(m);
 	if (service_link_check(NULL, &next, &p) < 0)
-		return step_error(CTL_EXIT_CONFLICT, "CAIRN-0923", p.cure, p.text);
+		return step_error(CTL_EXIT_CONFLICT, ERROR_HOST_NETWORK, p.cure, p.text);
 	/* An earlier cluster's schedule would send this one's data to that cluster's owners. */
 	remove_file(step_file_path(m->appliance, BACKUP_SCHEDULE_FILE));
 	remove_file(step_file_path(m->appliance, SHARED_APPLIED));
@@ -137,7 +138,7 @@ static json_t *bind_nics(const struct config *c)
 
 	for (uint32_t i = 0, count = config_devices(c, devices); i < count && !failure; i++)
 		failure = config_is_nic(devices[i]) ? step_bind_nic(devices[i]) : NULL;
-	return failure ? step_error(CTL_EXIT_FAILED, "CAIRN-0925",
+	return failure ? step_error(CTL_EXIT_FAILED, ERROR_HOST_SETUP_FAILED,
 				    "correct the cause, or use --device udp:", failure)
 		       : NULL;
 }
@@ -355,7 +356,7 @@ static json_t *check_unused(const struct step_machine *m)
 		unused = unused && is_unused(m, json_array_get(logs, i));
 	if (unused)
 		return NULL;
-	return step_error(CTL_EXIT_CONFLICT, "CAIRN-0922",
+	return step_error(CTL_EXIT_CONFLICT, ERROR_HOST_IN_USE,
 			  m->appliance ? STEP_CURE_APPLIANCE : STEP_CURE_SERVER,
 			  pool_text("the logs in %s may hold data of the cluster; "
 				    "nothing was changed%s%s",

@@ -12,6 +12,7 @@
 #include "mgmt/cli/pool.h"
 #include "mgmt/common/backup_clock.h"
 #include "mgmt/common/backup_schedule.h"
+#include "mgmt/common/error_id.h"
 #include "mgmt/os/file.h"
 
 static json_t *require_node(struct step_machine *m)
@@ -20,7 +21,7 @@ static json_t *require_node(struct step_machine *m)
 
 	if (error || strcmp(m->state, STEP_CONFIGURED) == 0)
 		return error;
-	return step_error(CTL_EXIT_CONFLICT, "CAIRN-0922", "specify only the cluster's nodes",
+	return step_error(CTL_EXIT_CONFLICT, ERROR_HOST_IN_USE, "specify only the cluster's nodes",
 			  pool_text("%s does not belong to a formatted node", m->config_path));
 }
 
@@ -47,14 +48,14 @@ static json_t *check_age(const json_t *recipients)
 	struct process c = { 0 };
 
 	if (pool_run(&c, (const char *[]) { "age", "--version", NULL }) != 0)
-		return step_error(CTL_EXIT_FAILED, "CAIRN-0941", "install the package age there",
-				  c.errors);
+		return step_error(CTL_EXIT_FAILED, ERROR_BACKUP_ENCRYPTION,
+				  "install the package age there", c.errors);
 	for (size_t i = 0; i < json_array_size(recipients); i++) {
 		const char *key = json_string_value(json_array_get(recipients, i));
 
 		if (pool_run(&c, (const char *[]) { "age", "--armor", "-r", key, NULL }) != 0)
-			return step_error(CTL_EXIT_FAILED, "CAIRN-0941", "check --recipient",
-					  c.errors);
+			return step_error(CTL_EXIT_FAILED, ERROR_BACKUP_ENCRYPTION,
+					  "check --recipient", c.errors);
 	}
 	return NULL;
 }
@@ -98,8 +99,8 @@ json_t *step_check_remote(const struct step_machine *m, const json_t *schedule)
 	    backup_remote_is_confined(ask_text(schedule, "destination", ""),
 				      ask_text(schedule, "rclone", ""), reason, sizeof(reason)))
 		return NULL;
-	return step_error(CTL_EXIT_DENIED, "CAIRN-0943", "schedule the backups to another remote",
-			  reason);
+	return step_error(CTL_EXIT_DENIED, ERROR_SCHEDULE_UNAVAILABLE,
+			  "schedule the backups to another remote", reason);
 }
 
 static json_t *install_schedule(const char *path, const json_t *schedule)
@@ -112,7 +113,7 @@ static json_t *install_schedule(const char *path, const json_t *schedule)
 	else
 		rc = unlink(path) == 0 ? file_sync_parent(path) : errno == ENOENT ? 0 : -errno;
 	return rc == 0 ? NULL
-		       : step_error(CTL_EXIT_FAILED, "CAIRN-0925",
+		       : step_error(CTL_EXIT_FAILED, ERROR_HOST_SETUP_FAILED,
 				    "correct the cause, then run the command again",
 				    pool_text("cannot change %s: %s", path, strerror(-rc)));
 }
@@ -129,7 +130,7 @@ static bool have_same_options(const json_t *current, const json_t *previous)
 static json_t *fail_superseded(void)
 {
 	return step_error(
-		CTL_EXIT_CONFLICT, "CAIRN-0951", "run the command again",
+		CTL_EXIT_CONFLICT, ERROR_SHARED_CHANGED, "run the command again",
 		"another command has changed the schedule meanwhile; nothing was changed");
 }
 

@@ -17,6 +17,7 @@
 #include "mgmt/cairnctl/provision/step.h"
 #include "mgmt/cli/ask.h"
 #include "mgmt/cli/pool.h"
+#include "mgmt/common/error_id.h"
 #include "mgmt/os/file.h"
 
 /* The set of devices to release unless the node uses them. A reboot releases them anyway. */
@@ -29,7 +30,7 @@ static json_t *read_node(struct step_machine *m)
 
 	if (error || strcmp(m->state, STEP_CONFIGURED) == 0)
 		return error;
-	return step_error(CTL_EXIT_CONFLICT, "CAIRN-0922", "check the list of hosts",
+	return step_error(CTL_EXIT_CONFLICT, ERROR_HOST_IN_USE, "check the list of hosts",
 			  "the machine has no node");
 }
 
@@ -160,7 +161,7 @@ json_t *step_take(struct step_machine *m, const json_t *request)
 		if (!failure && json_is_string(value) && fnmatch("*device", name, 0) == 0)
 			failure = take(m, request, held, json_string_value(value));
 	}
-	return failure ? step_error(CTL_EXIT_CONFLICT, "CAIRN-0923",
+	return failure ? step_error(CTL_EXIT_CONFLICT, ERROR_HOST_NETWORK,
 				    "cairnctl nic list shows the NICs", failure)
 		       : pool_keep(json_object());
 }
@@ -218,12 +219,14 @@ json_t *step_configure(struct step_machine *m, const json_t *request)
 		if (!is_allowed(name, json_string_value(value)))
 			return pool_keep(json_pack(
 				"{s:O}", "reply",
-				step_error(CTL_EXIT_USAGE, "CAIRN-0920", "use cairnctl config set",
+				step_error(CTL_EXIT_USAGE, ERROR_PLAN_INVALID,
+					   "use cairnctl config set",
 					   pool_text("this command cannot set %s", name))));
 	}
 	reply = json_is_object(change)
 			? config_node_post(&as_root, m->config.control_socket, change, text)
 			: NULL;
 	return reply ? pool_keep(json_pack("{s:o}", "reply", reply))
-		     : step_error(CTL_EXIT_UNREACHABLE, "CAIRN-0602", "cairnctl status", text);
+		     : step_error(CTL_EXIT_UNREACHABLE, ERROR_DAEMON_NO_RESPONSE, "cairnctl status",
+				  text);
 }

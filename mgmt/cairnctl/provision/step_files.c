@@ -8,6 +8,7 @@
 #include "mgmt/cli/ask.h"
 #include "mgmt/cli/pool.h"
 #include "mgmt/common/backup_schedule.h"
+#include "mgmt/common/error_id.h"
 #include "mgmt/os/file.h"
 #include "replication/core/base.h"
 
@@ -78,7 +79,7 @@ json_t *step_files(struct step_machine *m, const json_t *request)
 	if (error)
 		return error;
 	if (strcmp(step_cluster(m), ask_text(request, "cluster", "")) != 0)
-		return step_error(CTL_EXIT_CONFLICT, "CAIRN-0922", "check the list of hosts",
+		return step_error(CTL_EXIT_CONFLICT, ERROR_HOST_IN_USE, "check the list of hosts",
 				  "the machine does not belong to this cluster");
 	if (json_object_get(request, "publish") && shared_state_exists(&m->config))
 		return publish_tls(&m->config, files);
@@ -97,7 +98,7 @@ json_t *step_files(struct step_machine *m, const json_t *request)
 		else if (text && unlink(path) < 0 && errno != ENOENT)
 			rc = -errno;
 		if (rc < 0)
-			return step_error(CTL_EXIT_FAILED, "CAIRN-0925",
+			return step_error(CTL_EXIT_FAILED, ERROR_HOST_SETUP_FAILED,
 					  "correct the cause, then run the command again",
 					  pool_text("cannot write %s: %s", path, strerror(-rc)));
 	}

@@ -19,6 +19,7 @@
 #include "mgmt/cairnctl/provision/step.h"
 #include "mgmt/cli/ask.h"
 #include "mgmt/cli/pool.h"
+#include "mgmt/common/error_id.h"
 #include "mgmt/common/host_routes.h"
 #include "mgmt/common/machine.h"
 #include "mgmt/common/streams.h"
@@ -93,8 +94,8 @@ json_t *step_read_state(struct step_machine *m, const char *data)
 	else if (m->staged)
 		rc = config_parse_text(text, strlen(text), m->staged_path, &m->config, &p);
 	if (rc < 0)
-		return step_error(CTL_EXIT_CONFLICT, "CAIRN-0922", "correct or remove that file",
-				  p.text);
+		return step_error(CTL_EXIT_CONFLICT, ERROR_HOST_IN_USE,
+				  "correct or remove that file", p.text);
 	classify(m, installed, installed || m->staged ? m->config.node_data : data);
 	return NULL;
 }
@@ -329,8 +330,8 @@ json_t *step_inspect(struct step_machine *m, const json_t *request)
 		return error;
 	pool_run(&cairnd, (const char *[]) { step_program("cairnd"), "--recommend-shards", NULL });
 	if (!args_u64(cairnd.output, &shards))
-		return step_error(CTL_EXIT_CONFLICT, "CAIRN-0921", "install the package cairn",
-				  cairnd.errors);
+		return step_error(CTL_EXIT_CONFLICT, ERROR_HOST_UNSUITABLE,
+				  "install the package cairn", cairnd.errors);
 	facts = json_pack("{s:s, s:b, s:s, s:s, s:s*, s:I, s:I, s:I, s:o}", "version", version_text,
 			  "appliance", m->appliance, "keys_path", m->keys_path, "state", m->state,
 			  "obstacle", m->obstacle, "shards", (json_int_t)shards, "memory_bytes",
@@ -363,6 +364,6 @@ json_t *step_keys(struct step_machine *m, const json_t *request)
 	if (!m->config.cluster_keys[0])
 		return pool_keep(json_object());
 	if (load_keys(m, &keys, &p) < 0)
-		return step_error(CTL_EXIT_FAILED, "CAIRN-0925", p.cure, p.text);
+		return step_error(CTL_EXIT_FAILED, ERROR_HOST_SETUP_FAILED, p.cure, p.text);
 	return pool_keep(json_pack("{s:s%}", "keys", text, keyring_format(&keys, text)));
 }

@@ -3,6 +3,7 @@
 #include "mgmt/cairnctl/provision/step.h"
 #include "mgmt/cli/pool.h"
 #include "mgmt/cli/process.h"
+#include "mgmt/common/error_id.h"
 
 const char *step_bench_program(void)
 {
@@ -24,8 +25,8 @@ json_t *step_qualify_config(const char *config)
 	json_t *result = pool_json(&c);
 
 	return result ? result
-		      : step_error(CTL_EXIT_FAILED, "CAIRN-0914", "install the package cairn-lab",
-				   c.errors);
+		      : step_error(CTL_EXIT_FAILED, ERROR_BENCH_MISSING,
+				   "install the package cairn-lab", c.errors);
 }
 
 json_t *step_qualify(struct step_machine *m, const json_t *request)

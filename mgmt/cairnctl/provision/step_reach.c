@@ -12,6 +12,7 @@
 #include "mgmt/cairnctl/provision/step.h"
 #include "mgmt/cli/ask.h"
 #include "mgmt/cli/pool.h"
+#include "mgmt/common/error_id.h"
 #include "mgmt/os/waiter.h"
 #include "replication/core/base.h"
 
@@ -103,7 +104,7 @@ static void expect_probes(struct reach *r, const json_t *sources, const json_t *
 
 static json_t *fail_bind(const struct reach *r, uint32_t port, int error)
 {
-	return step_error(CTL_EXIT_CONFLICT, "CAIRN-0923",
+	return step_error(CTL_EXIT_CONFLICT, ERROR_HOST_NETWORK,
 			  "stop the program that uses the port, or choose others with --set "
 			  "net.port=PORT",
 			  pool_text("cannot bind UDP port %u on %s: %s; nothing was changed", port,

@@ -6,6 +6,7 @@
 #include "mgmt/cairnctl/provision/step.h"
 #include "mgmt/cli/ask.h"
 #include "mgmt/cli/pool.h"
+#include "mgmt/common/error_id.h"
 #include "mgmt/os/waiter.h"
 
 #define POLL_MS 50u
@@ -29,7 +30,7 @@ json_t *step_read_shared(const struct config *c, struct shared_config *ret_share
 		if (try_read(c, since_ns, ret_shared))
 			return NULL;
 	} while (waiter_pause(&waiter));
-	return step_error(CTL_EXIT_UNREACHABLE, "CAIRN-0950", "check cairnctl health",
+	return step_error(CTL_EXIT_UNREACHABLE, ERROR_SHARED_NO_QUORUM, "check cairnctl health",
 			  "no majority of the nodes confirms the cluster's configuration");
 }
 
@@ -69,11 +70,12 @@ static bool is_stored(json_t *entries, const struct shared_config *before,
 static json_t *fail_proposal(int error)
 {
 	if (error == EFBIG)
-		return step_error(CTL_EXIT_USAGE, "CAIRN-0952", "omit unneeded certificates",
+		return step_error(CTL_EXIT_USAGE, ERROR_SHARED_TOO_LARGE,
+				  "omit unneeded certificates",
 				  pool_text("the cluster's configuration would exceed %u KiB; "
 					    "nothing was changed",
 					    SHARED_TEXT_BYTES >> 10));
-	return step_error(CTL_EXIT_FAILED, "CAIRN-0925",
+	return step_error(CTL_EXIT_FAILED, ERROR_HOST_SETUP_FAILED,
 			  "correct the cause, then run the command again",
 			  pool_text("cannot write to the runtime directory: %s", strerror(error)));
 }
@@ -91,7 +93,8 @@ json_t *step_publish(const struct config *c, const struct shared_config *shared,
 				json_pack("{s:I}", "revision",
 					  (json_int_t)ask_number(now.entries, "revision")));
 		if (!have_same(entries, now.entries, shared->entries))
-			return step_error(CTL_EXIT_CONFLICT, "CAIRN-0951", "run the command again",
+			return step_error(CTL_EXIT_CONFLICT, ERROR_SHARED_CHANGED,
+					  "run the command again",
 					  "a concurrent change has superseded this one");
 		int rc = shared_config_propose(c, &now, entries);
 
@@ -99,7 +102,7 @@ json_t *step_publish(const struct config *c, const struct shared_config *shared,
 			return fail_proposal(-rc);
 	} while (waiter_pause(&waiter));
 	return step_error(
-		CTL_EXIT_UNKNOWN, "CAIRN-0950",
+		CTL_EXIT_UNKNOWN, ERROR_SHARED_NO_QUORUM,
 		"check cairnctl health and the nodes' free disk space, then run the command again",
 		"no majority of the nodes has stored the change, which may still take effect");
 }
@@ -139,7 +142,7 @@ json_t *step_share(struct step_machine *m, const json_t *request)
 		return error;
 	if (strcmp(step_cluster(m), ask_text(request, "cluster", "")) != 0 ||
 	    !shared_state_exists(&m->config))
-		return step_error(CTL_EXIT_CONFLICT, "CAIRN-0922", "check the list of hosts",
+		return step_error(CTL_EXIT_CONFLICT, ERROR_HOST_IN_USE, "check the list of hosts",
 				  "the machine does not share this cluster's configuration");
 	error = step_read_shared(&m->config, &shared);
 	for (uint32_t node = 0; node < NODES_MAX && !error; node++)

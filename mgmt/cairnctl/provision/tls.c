@@ -8,6 +8,7 @@
 #include "mgmt/cairnctl/provision/step.h"
 #include "mgmt/cli/ask.h"
 #include "mgmt/cli/pool.h"
+#include "mgmt/common/error_id.h"
 #include "mgmt/common/service_address.h"
 #include "mgmt/shared/shared_settings.h"
 
@@ -34,7 +35,7 @@ static int inspect(struct publish *p)
 		if (rc)
 			return rc;
 		if (!fleet_state_is(h, STEP_CONFIGURED))
-			return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0922",
+			return output_fail(CTL_EXIT_CONFLICT, ERROR_HOST_IN_USE,
 					   "check the list of hosts",
 					   "%s has no node; nothing was changed", h->name);
 		plan_recall(h);

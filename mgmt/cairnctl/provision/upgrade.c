@@ -15,6 +15,7 @@
 #include "mgmt/cli/change.h"
 #include "mgmt/cli/members.h"
 #include "mgmt/cli/pool.h"
+#include "mgmt/common/error_id.h"
 #include "mgmt/kv/kv_signal.h"
 #include "mgmt/os/waiter.h"
 
@@ -75,7 +76,7 @@ static int inspect(struct upgrade *u, size_t i, const json_t *files)
 	u->node[i] = own ? ask_number(own, "id") : entry ? members_number(entry) : NODES_MAX;
 	if (cluster[0] && u->restart.plan &&
 	    strcmp(cluster, context_cluster_of(u->restart.plan)) != 0)
-		return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0922", "check the list of hosts",
+		return output_fail(CTL_EXIT_CONFLICT, ERROR_HOST_IN_USE, "check the list of hosts",
 				   "%s belongs to another cluster; nothing was changed",
 				   m->host.name);
 	if (!is_selected(u, i))
@@ -90,7 +91,7 @@ static int inspect(struct upgrade *u, size_t i, const json_t *files)
 	u->resumed |= m->state != INSTALLER_OUTDATED;
 	if (args_option(u->call, "downgrade") || !installer_is_downgrade(m))
 		return CTL_EXIT_OK;
-	return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0936",
+	return output_fail(CTL_EXIT_CONFLICT, ERROR_UPGRADE_UNSUITABLE,
 			   "see docs/guides/upgrades.md, then pass --downgrade",
 			   "%s has %s, which is newer than %s; nothing was changed", m->host.name,
 			   m->from, m->to);
@@ -114,7 +115,7 @@ static int show_plan(const struct upgrade *u)
 						"from", m->from, "to", m->to, "action", action));
 	}
 	if (json_array_size(rows) == 0)
-		return output_fail(CTL_EXIT_NOT_FOUND, "CAIRN-0604",
+		return output_fail(CTL_EXIT_NOT_FOUND, ERROR_NODE_NOT_FOUND,
 				   "give --node the name, ID or host of a node",
 				   "no host has the node '%s'", args_option(u->call, "node"));
 	if (u->call->format != CTL_JSON)
@@ -176,7 +177,7 @@ static int install_now(struct upgrade *u, size_t i)
 			break;
 		if (members_state_is(status_of(u, i), CTL_STATE_FAILED) || kv_signal_caught() ||
 		    !waiter_pause(&waiter))
-			return output_fail(CTL_EXIT_FAILED, "CAIRN-0937",
+			return output_fail(CTL_EXIT_FAILED, ERROR_UPGRADE_STOPPED,
 					   "run cairnctl status to see the cause",
 					   "stopped at %s, whose node is %s",
 					   u->machine[i].host.name,
@@ -248,7 +249,7 @@ static int await_health(struct upgrade *u)
 			snprintf(text, sizeof(text), "no node responds");
 		if (!waiter_pause(&waiter))
 			return output_fail(
-				CTL_EXIT_CONFLICT, "CAIRN-0619",
+				CTL_EXIT_CONFLICT, ERROR_RESTART_REFUSED,
 				"see cairnctl status; --node upgrades a node that is down",
 				"%s; no further node was upgraded", text);
 		if (first)

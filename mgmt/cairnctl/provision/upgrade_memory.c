@@ -9,6 +9,7 @@
 #include "mgmt/cli/chosen.h"
 #include "mgmt/cli/pool.h"
 #include "mgmt/common/ctl_proto.h"
+#include "mgmt/common/error_id.h"
 
 #define INDEX_RELEASE "0.5" /* added the ordered index */
 #define INDEX_BYTES   13u   /* for each of keys_max, rounded up */
@@ -46,7 +47,7 @@ int upgrade_memory_check(const struct installer *i, const json_t *status)
 	available = min_u64(ask_number(host.facts, "memory_bytes"), service_available(i));
 	if (available < needed) {
 		excess = needed - available;
-		return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0924",
+		return output_fail(CTL_EXIT_CONFLICT, ERROR_HOST_TOO_SMALL,
 				   pool_text("add memory, or lower [memory] value_bytes by %" PRIu64
 					     " MiB or keys_max by %" PRIu64 " and restart the node",
 					     (excess >> 20) + 1, excess / OLD_BYTES + 1),

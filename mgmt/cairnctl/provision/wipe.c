@@ -13,6 +13,7 @@
 #include "mgmt/cli/members.h"
 #include "mgmt/cli/pool.h"
 #include "mgmt/cli/user.h"
+#include "mgmt/common/error_id.h"
 #include "mgmt/os/clock.h"
 
 int wipe_hosts(struct fleet_host *hosts, size_t count, const char *cluster)
@@ -56,18 +57,19 @@ static int check_removed(struct fleet_host *host, const json_t *status)
 	const char *cluster = ask_text(host->facts, "cluster", "");
 
 	if (!members_have_quorum(status))
-		return output_fail(CTL_EXIT_UNREACHABLE, "CAIRN-0953", "check cairnctl status",
+		return output_fail(CTL_EXIT_UNREACHABLE, ERROR_WIPE_REFUSED,
+				   "check cairnctl status",
 				   "no majority confirms that %s was removed; nothing was changed",
 				   host->name);
 	if (strcmp(cluster, context_cluster_of(status)) != 0)
-		return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0953",
+		return output_fail(CTL_EXIT_CONFLICT, ERROR_WIPE_REFUSED,
 				   "check the host and the context",
 				   "%s has no node of cluster %s; nothing was changed", host->name,
 				   context_cluster_of(status));
 	plan_recall(host);
 	if (is_member(host, status))
 		return output_fail(
-			CTL_EXIT_CONFLICT, "CAIRN-0953",
+			CTL_EXIT_CONFLICT, ERROR_WIPE_REFUSED,
 			"remove its node first, with cairnctl node remove",
 			"%s has the ID of the member %s; nothing was changed", host->name,
 			ask_text(members_at(status, host->node), "name", plan_node_name(host)));
@@ -106,7 +108,7 @@ int provision_wipe(const struct ctl_call *call)
 	pool_keep(status);
 	/* A lab that was made for a backup has the ID of the original cluster. */
 	if (!rc && !args_option(call, "hosts"))
-		return output_fail(CTL_EXIT_USAGE, "CAIRN-0930",
+		return output_fail(CTL_EXIT_USAGE, ERROR_CONTEXT_INVALID,
 				   "pass --context NAME or --hosts LIST",
 				   "'node wipe' needs the host of a remaining node");
 	if (!rc)

@@ -15,6 +15,7 @@
 
 #include "mgmt/cli/output.h"
 #include "mgmt/cli/user.h"
+#include "mgmt/common/error_id.h"
 #include "mgmt/formats/foreign_formats.h"
 #include "mgmt/import/redis/rdb_translate.h"
 #include "mgmt/kv/kv_signal.h"
@@ -48,7 +49,7 @@ int rdb_server_temporary_file(void)
 
 int rdb_server_fail_temporary(void)
 {
-	return output_fail(CTL_EXIT_FAILED, "CAIRN-0448",
+	return output_fail(CTL_EXIT_FAILED, ERROR_RDB_UNUSABLE,
 			   "set TMPDIR to a writable directory with enough free space",
 			   "cannot create temporary files in '%s': %s", temporary_root(),
 			   strerror(errno));
@@ -138,7 +139,7 @@ static int spool(struct rdb_server *s, const struct kv_reader *input)
 	if (kv_signal_caught())
 		return CTL_EXIT_FAILED;
 	if (n < 0 || input->stopped > 0)
-		return output_fail(CTL_EXIT_FAILED, "CAIRN-0414",
+		return output_fail(CTL_EXIT_FAILED, ERROR_INPUT_FAILED,
 				   "check the input; nothing was imported",
 				   "'%s': reading failed: %s", s->name,
 				   strerror(user_errno(n < 0 ? errno : input->stopped)));
@@ -169,11 +170,12 @@ static int check_remainder(const struct rdb_server *s, struct cairn_bytes rest)
 	static const char select[] = "*2\r\n$6\r\nSELECT\r\n";
 
 	if (foreign_is_rdb(rest))
-		return output_fail(CTL_EXIT_USAGE, "CAIRN-0448", "import the files one at a time",
+		return output_fail(CTL_EXIT_USAGE, ERROR_RDB_UNUSABLE,
+				   "import the files one at a time",
 				   "'%s' contains several RDB files", s->name);
 	if (rest.bytes >= strlen(select) && memcmp(rest.data, select, strlen(select)) == 0)
 		return output_fail(
-			CTL_EXIT_USAGE, "CAIRN-0448",
+			CTL_EXIT_USAGE, ERROR_RDB_UNUSABLE,
 			"start a server on the append-only files, and import from that server",
 			"'%s' has commands after its RDB data, which would be lost", s->name);
 	return CTL_EXIT_OK;
@@ -406,13 +408,13 @@ static int start_server(struct rdb_server *s, const char *signature, bool valkey
 		return CTL_EXIT_FAILED;
 	if (result == LOAD_MISSING)
 		return output_fail(
-			CTL_EXIT_FAILED, "CAIRN-0448",
+			CTL_EXIT_FAILED, ERROR_RDB_UNUSABLE,
 			"install Redis or Valkey, or set CAIRN_REDIS_SERVER to the server's path",
 			"cannot run %s, which is needed to read '%s'",
 			automatic ? "redis-server or valkey-server" : chosen, s->name);
 	if (result == LOAD_TOO_OLD)
 		return output_fail(
-			CTL_EXIT_FAILED, "CAIRN-0448",
+			CTL_EXIT_FAILED, ERROR_RDB_UNUSABLE,
 			s->program ? "install the server that wrote the data on all nodes, and "
 				     "name it in [hosted] server"
 				   : "set CAIRN_REDIS_SERVER to the server that wrote the file, or "
@@ -420,7 +422,7 @@ static int start_server(struct rdb_server *s, const char *signature, bool valkey
 				     "the running server",
 			"the installed server is too old for '%s', which has the format %.9s",
 			s->name, signature);
-	return output_fail(CTL_EXIT_FAILED, "CAIRN-0448",
+	return output_fail(CTL_EXIT_FAILED, ERROR_RDB_UNUSABLE,
 			   "see the messages above; the file may be truncated or corrupt, or need "
 			   "a module or more memory",
 			   "the server could not load '%s'; nothing was imported", s->name);
@@ -447,12 +449,12 @@ int rdb_server_start(struct rdb_server *s, const char *name, const struct kv_rea
 
 	init(s, name, url);
 	if (!foreign_is_rdb(start))
-		return output_fail(CTL_EXIT_USAGE, "CAIRN-0448",
+		return output_fail(CTL_EXIT_USAGE, ERROR_RDB_UNUSABLE,
 				   "omit --format to identify the file", "'%s' is not an RDB file",
 				   name);
 	if (foreign_is_aof_base(start))
 		return output_fail(
-			CTL_EXIT_USAGE, "CAIRN-0448",
+			CTL_EXIT_USAGE, ERROR_RDB_UNUSABLE,
 			"start a server on the append-only files, and import from that server",
 			"'%s' is the start of an append-only file; later writes would be lost",
 			name);

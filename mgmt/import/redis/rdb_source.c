@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "mgmt/cli/user.h"
+#include "mgmt/common/error_id.h"
 #include "mgmt/formats/foreign_formats.h"
 #include "mgmt/import/redis/rdb_server.h"
 #include "mgmt/import/redis/redis_info.h"
@@ -25,18 +26,19 @@ int rdb_source_check_options(const struct ctl_call *call)
 
 	/* Loading an untrusted RDB file is not safe enough for a key that grants no shell. */
 	if (from && call->by)
-		return output_fail(CTL_EXIT_DENIED, "CAIRN-0905",
+		return output_fail(CTL_EXIT_DENIED, ERROR_SSH_KEY_RESTRICTED,
 				   "run the command in a shell on a node",
 				   "this SSH key is not allowed to import from Redis");
 	if (!rc && args_option(call, "follow") && !(from && redis_url_is(from)))
-		return output_fail(CTL_EXIT_USAGE, "CAIRN-0480", "omit the option",
+		return output_fail(CTL_EXIT_USAGE, ERROR_HOSTED_INVALID, "omit the option",
 				   "--follow needs --from with the URL of a running server");
 	if (!rc && url.db != REDIS_URL_ALL_DATABASES)
-		return output_fail(CTL_EXIT_USAGE, "CAIRN-0480", "remove the number from the URL",
+		return output_fail(CTL_EXIT_USAGE, ERROR_HOSTED_INVALID,
+				   "remove the number from the URL",
 				   "--from copies all databases of a server");
 	for (size_t i = 0; !rc && i < ARRAY_LEN(names); i++)
 		if (!url.tls && args_option(call, names[i]))
-			rc = output_fail(CTL_EXIT_USAGE, "CAIRN-0480", "omit the option",
+			rc = output_fail(CTL_EXIT_USAGE, ERROR_HOSTED_INVALID, "omit the option",
 					 "--%s needs --from with a rediss:// URL", names[i]);
 	return rc ? rc : redis_link_check_name(name);
 }
@@ -47,7 +49,7 @@ static int fail_size(const char *name, uint64_t bytes)
 
 	snprintf(fix, sizeof(fix), "use --memory %" PRIu64 "MiB or more, plus space for growth",
 		 bytes / MIB + 1);
-	return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0485", fix,
+	return output_fail(CTL_EXIT_CONFLICT, ERROR_HOSTED_SOURCE_UNUSABLE, fix,
 			   "the data of %s needs %" PRIu64 "MiB, which exceeds --memory", name,
 			   bytes / MIB + 1);
 }
@@ -81,7 +83,7 @@ static bool ends_with(int fd, uint64_t bytes, const char *mark)
 
 static int fail_refused(const struct redis_link *l, const char *line)
 {
-	return output_fail(CTL_EXIT_FAILED, "CAIRN-0485",
+	return output_fail(CTL_EXIT_FAILED, ERROR_HOSTED_SOURCE_UNUSABLE,
 			   "grant the user +sync +psync +replconf +info, or export an RDB file and "
 			   "load that",
 			   "%s refused to send its data: %s", l->url.shown,
@@ -180,10 +182,10 @@ int rdb_source_read_activity(const struct ctl_call *call, bool is_quiet,
 static bool require_primary(struct redis_link *l, const struct redis_info *info)
 {
 	if (redis_info_field(info, "master_host").bytes > 0)
-		l->rc = output_fail(CTL_EXIT_FAILED, "CAIRN-0485", "name its primary in --from",
-				    "--follow needs a primary, but %s is a replica of %.*s",
-				    l->url.shown,
-				    TEXT_SHOWN(redis_info_field(info, "master_host")));
+		l->rc = output_fail(
+			CTL_EXIT_FAILED, ERROR_HOSTED_SOURCE_UNUSABLE, "name its primary in --from",
+			"--follow needs a primary, but %s is a replica of %.*s", l->url.shown,
+			TEXT_SHOWN(redis_info_field(info, "master_host")));
 	return !l->rc;
 }
 
@@ -242,7 +244,7 @@ static int check_contents(const struct redis_info *info, const char *name, uint6
 
 	if (redis_info_database(info, RDB_SOURCE_DATABASES, &db))
 		return output_fail(
-			CTL_EXIT_CONFLICT, "CAIRN-0485",
+			CTL_EXIT_CONFLICT, ERROR_HOSTED_SOURCE_UNUSABLE,
 			"move those keys with SWAPDB or MOVE, or delete them",
 			"%s has keys in database %u, but a hosted database has only 0 to %u", name,
 			db.number, RDB_SOURCE_DATABASES - 1);
@@ -320,7 +322,7 @@ static int validate(struct rdb_source *s, const char *name, int fd, const char *
 			rc = inspect(s, &server, &link, memory_bytes);
 		rdb_server_stop(&server);
 	} else {
-		rc = output_fail(CTL_EXIT_USAGE, "CAIRN-0485",
+		rc = output_fail(CTL_EXIT_USAGE, ERROR_HOSTED_SOURCE_UNUSABLE,
 				 "specify an uncompressed file such as dump.rdb, or a redis:// URL",
 				 "'%s' is not an RDB file", name);
 	}
@@ -340,7 +342,7 @@ int rdb_source_open(struct rdb_source *s, const struct ctl_call *call, const cha
 	*s = (struct rdb_source) { .fd = -1 };
 	if (fd < 0)
 		return is_url ? rdb_server_fail_temporary()
-			      : output_fail(CTL_EXIT_FAILED, "CAIRN-0485",
+			      : output_fail(CTL_EXIT_FAILED, ERROR_HOSTED_SOURCE_UNUSABLE,
 					    "specify a readable RDB file, or a redis:// URL",
 					    "--from '%s': %s", from, strerror(errno));
 	if (program && access(program, X_OK) != 0)

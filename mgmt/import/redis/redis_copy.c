@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "mgmt/cli/user.h"
+#include "mgmt/common/error_id.h"
 #include "mgmt/formats/kv_text.h"
 #include "mgmt/import/redis/redis_scan.h"
 #include "mgmt/kv/kv_scan.h"
@@ -90,7 +91,7 @@ static struct backup_record id_of(uint32_t db, struct text name, uint8_t buf[ID_
 
 static bool fail_memory(struct redis_copy *c)
 {
-	c->target.rc = output_fail(CTL_EXIT_FAILED, "CAIRN-0422",
+	c->target.rc = output_fail(CTL_EXIT_FAILED, ERROR_OUT_OF_MEMORY,
 				   "free some memory, or import one database at a time",
 				   "cannot track the keys: %s", strerror(ENOMEM));
 	return false;
@@ -409,12 +410,12 @@ static bool prune(struct redis_copy *c)
 	if (c->counts.different || c->counts.unlisted)
 		output_note("nothing was pruned, because the copy could not be verified");
 	else if (c->visited == 0)
-		t->rc = output_fail(CTL_EXIT_FAILED, "CAIRN-0447",
+		t->rc = output_fail(CTL_EXIT_FAILED, ERROR_SOURCE_CHANGING,
 				    "check the source, or omit --prune",
 				    "%s has no keys; nothing was pruned", c->link.url.shown);
 	else if (c->prunable.count > c->prune_max)
 		t->rc = output_fail(
-			CTL_EXIT_FAILED, "CAIRN-0447",
+			CTL_EXIT_FAILED, ERROR_SOURCE_CHANGING,
 			"check that no application needs the listed keys, then raise the limit",
 			"%" PRIu64 " keys would be deleted, but --prune allows %" PRIu64
 			"; nothing was pruned",

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 
 #include "mgmt/cli/user.h"
+#include "mgmt/common/error_id.h"
 #include "mgmt/import/redis/rdb_server.h"
 #include "mgmt/import/redis/redis_copy.h"
 #include "mgmt/import/redis/redis_settings.h"
@@ -21,7 +22,7 @@ static int reject(const struct ctl_call *call, const char *const *names, const c
 {
 	for (; *names; names++)
 		if (args_option(call, *names))
-			return output_fail(CTL_EXIT_USAGE, "CAIRN-0424",
+			return output_fail(CTL_EXIT_USAGE, ERROR_ARGUMENTS_CONFLICT,
 					   "see cairnctl help kv import",
 					   "--%s %s; nothing was imported", *names, reason);
 	return CTL_EXIT_OK;
@@ -49,7 +50,7 @@ static int check_options(const struct ctl_call *call, const struct redis_url *ur
 			    "needs a rediss:// URL");
 	/* OpenSSL does not check an empty name, and treats a leading dot as a wildcard. */
 	if (!rc && name && (name[0] == '\0' || name[0] == '.'))
-		rc = output_fail(CTL_EXIT_USAGE, "CAIRN-0706",
+		rc = output_fail(CTL_EXIT_USAGE, ERROR_VALUE_INVALID,
 				 "specify the host name or address in the server's certificate",
 				 "--server-name '%s' is not a host name", name);
 	if (!rc && args_option(call, "prune"))
@@ -98,7 +99,7 @@ static int receive_login(struct redis_login *login)
 	/* A remote user's input always arrives on standard input. */
 	if (user_open(REDIS_URL_LOGIN_INPUT, &unused) < 0 ||
 	    fread(login, sizeof(*login), 1, stdin) != 1)
-		return output_fail(CTL_EXIT_FAILED, "CAIRN-0446",
+		return output_fail(CTL_EXIT_FAILED, ERROR_SOURCE_DENIED,
 				   "use cairnctl 0.2.0 or later on both machines",
 				   "the credentials for the source were not received");
 	login->user[sizeof(login->user) - 1] = '\0';
@@ -108,7 +109,7 @@ static int receive_login(struct redis_login *login)
 
 static int fail_list(const struct ctl_call *call)
 {
-	return output_fail(CTL_EXIT_FAILED, "CAIRN-0417",
+	return output_fail(CTL_EXIT_FAILED, ERROR_IMPORT_LIST_UNWRITABLE,
 			   "specify a writable file on a disk with free space",
 			   "cannot write '%s': %s", args_option(call, "skipped"), strerror(errno));
 }
@@ -120,7 +121,7 @@ static int prepare(struct redis_copy *c, const struct ctl_call *call, bool is_fi
 	/* Loading an untrusted RDB file is not safe enough for a key that grants no shell. */
 	if (call->by)
 		return output_fail(
-			CTL_EXIT_DENIED, "CAIRN-0905",
+			CTL_EXIT_DENIED, ERROR_SSH_KEY_RESTRICTED,
 			"run the import on your own machine, with --endpoints instead of --host",
 			"this SSH key is not allowed to import from Redis");
 	c->link.url.db = REDIS_URL_ALL_DATABASES;
@@ -228,7 +229,7 @@ static int report(const struct ctl_call *call, const struct redis_copy *c, bool 
 
 static int fail_interrupted(void)
 {
-	return output_fail(CTL_EXIT_FAILED, "CAIRN-0425", "run the import again",
+	return output_fail(CTL_EXIT_FAILED, ERROR_INTERRUPTED, "run the import again",
 			   "interrupted by a signal; the import is incomplete");
 }
 
@@ -238,11 +239,11 @@ static int fail_incomplete(const struct redis_copy *c)
 	int rc = c->link.rc ? c->link.rc : c->target.rc;
 
 	if (failure == CAIRN_NO_SPACE)
-		rc = output_fail(CTL_EXIT_FAILED, "CAIRN-0404",
+		rc = output_fail(CTL_EXIT_FAILED, ERROR_NO_SPACE,
 				 "run cairnctl health to see which, add capacity and import again",
 				 "a node's store or log is nearly full; the import is incomplete");
 	if (c->counts.unknown)
-		return output_fail(CTL_EXIT_UNKNOWN, "CAIRN-0408",
+		return output_fail(CTL_EXIT_UNKNOWN, ERROR_OUTCOME_UNKNOWN,
 				   "check cairnctl health, then import again",
 				   "the import is incomplete, and %" PRIu64
 				   " keys may or may not have been stored",
@@ -250,7 +251,7 @@ static int fail_incomplete(const struct redis_copy *c)
 	if (kv_signal_caught())
 		return fail_interrupted();
 	if (!rc)
-		rc = output_fail(kv_exit(failure), "CAIRN-0418",
+		rc = output_fail(kv_exit(failure), ERROR_IMPORT_INCOMPLETE,
 				 kv_fix(failure, "check cairnctl health, then import again"),
 				 "the import is incomplete: %s", kv_reason_of(failure).text);
 	/* The more specific exit codes imply that nothing was changed. */
@@ -275,20 +276,20 @@ static int verdict(const struct ctl_call *call, const struct redis_copy *c)
 			    n->unchecked);
 	if (n->unlisted)
 		rc = output_fail(
-			CTL_EXIT_WARNINGS, "CAIRN-0447",
+			CTL_EXIT_WARNINGS, ERROR_SOURCE_CHANGING,
 			"import from a primary that is not paused, as a user who can list every "
 			"key",
 			"SCAN did not return %" PRIu64
 			" of the source's keys; unless they have expired, the copy is incomplete",
 			n->unlisted);
 	if (n->skipped > excused)
-		rc = output_fail(CTL_EXIT_FAILED, "CAIRN-0449",
+		rc = output_fail(CTL_EXIT_FAILED, ERROR_KEYS_SKIPPED,
 				 "convert or delete the listed keys, or load the data into a "
 				 "hosted database with cairnctl hosted create --from",
 				 "%" PRIu64 " keys %s skipped", n->skipped,
 				 c->dry_run ? "would be" : "were");
 	if (n->different)
-		rc = output_fail(CTL_EXIT_CONFLICT, "CAIRN-0450",
+		rc = output_fail(CTL_EXIT_CONFLICT, ERROR_IMPORT_DIFFERS,
 				 "stop the clients that write to either side, then import again",
 				 "verification found %" PRIu64
 				 " keys that differ between the source and the cluster",

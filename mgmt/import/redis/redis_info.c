@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "mgmt/cli/output.h"
+#include "mgmt/common/error_id.h"
 #include "mgmt/os/waiter.h"
 
 #define POLL_MS 100
@@ -154,7 +155,7 @@ bool redis_info_refresh(struct redis_info *info, struct redis_link *l)
 		problem = redis_info_problem(info, &fix);
 	free(old.text);
 	if (problem)
-		l->rc = output_fail(CTL_EXIT_FAILED, "CAIRN-0447", fix, "%s %s", l->url.shown,
-				    problem);
+		l->rc = output_fail(CTL_EXIT_FAILED, ERROR_SOURCE_CHANGING, fix, "%s %s",
+				    l->url.shown, problem);
 	return ok && !problem;
 }

@@ -7,6 +7,7 @@
 #include <poll.h>
 
 #include "mgmt/cli/output.h"
+#include "mgmt/common/error_id.h"
 #include "mgmt/kv/kv_signal.h"
 
 #define POLL_MS		100
@@ -30,8 +31,8 @@ static bool fail(struct redis_link *l, const char *fix, const char *what, const 
 {
 	if (redis_link_ok(l))
 		l->rc = l->is_quiet ? CTL_EXIT_UNREACHABLE
-				    : output_fail(CTL_EXIT_UNREACHABLE, "CAIRN-0445", fix,
-						  "%s: %s: %s", l->url.shown, what, reason);
+				    : output_fail(CTL_EXIT_UNREACHABLE, ERROR_SOURCE_UNREACHABLE,
+						  fix, "%s: %s: %s", l->url.shown, what, reason);
 	return false;
 }
 
@@ -49,7 +50,7 @@ bool redis_link_reject(struct redis_link *l, const char *command, const redisRep
 	if (!anonymous && !redis_link_is_error(reply, "NOPERM"))
 		return fail(l, "check the server, then import again", command,
 			    reply->type == REDIS_REPLY_ERROR ? reply->str : "unexpected reply");
-	l->rc = output_fail(CTL_EXIT_DENIED, "CAIRN-0446",
+	l->rc = output_fail(CTL_EXIT_DENIED, ERROR_SOURCE_DENIED,
 			    anonymous ? login_fix(l) : "grant the user ~* +@read +info +select",
 			    "%s: %s: %s", l->url.shown, command, reply->str);
 	return false;
@@ -206,7 +207,7 @@ int redis_link_check_name(const char *name)
 {
 	if (!name || (name[0] != '\0' && name[0] != '.'))
 		return CTL_EXIT_OK;
-	return output_fail(CTL_EXIT_USAGE, "CAIRN-0706",
+	return output_fail(CTL_EXIT_USAGE, ERROR_VALUE_INVALID,
 			   "specify the host name or address in the server's certificate",
 			   "--server-name '%s' is not a host name", name);
 }
@@ -282,7 +283,7 @@ static bool authenticate(struct redis_link *l)
 		return redis_link_reject(l, "AUTH", reply);
 	/* Other errors are not printed, because they may quote the command's arguments. */
 	l->rc = output_fail(
-		CTL_EXIT_DENIED, "CAIRN-0446", login_fix(l),
+		CTL_EXIT_DENIED, ERROR_SOURCE_DENIED, login_fix(l),
 		"%s: the server rejected the user or password%s", l->url.shown,
 		redis_link_is_error(reply, "WRONGPASS") ? "" : ", or does not use passwords");
 	return false;

@@ -8,6 +8,7 @@
 #include <sys/un.h>
 
 #include "mgmt/cli/output.h"
+#include "mgmt/common/error_id.h"
 #include "replication/core/base.h"
 
 #define DEFAULT_PORT 6379
@@ -170,7 +171,7 @@ int redis_url_parse(const char *text, struct redis_url *url)
 
 	if (!problem)
 		return CTL_EXIT_OK;
-	return output_fail(CTL_EXIT_USAGE, "CAIRN-0444",
+	return output_fail(CTL_EXIT_USAGE, ERROR_SOURCE_URL_INVALID,
 			   "use redis://[USER:PASSWORD@]HOST[:PORT][/DB] or unix:///PATH",
 			   "invalid URL: %s", problem);
 }

@@ -3,6 +3,7 @@
 #include <poll.h>
 #include <unistd.h>
 
+#include "mgmt/common/error_id.h"
 #include "mgmt/kv/kv_print.h"
 #include "mgmt/kv/lease/kv_lease.h"
 
@@ -45,7 +46,7 @@ static int fail(struct cairn_bytes name, enum cairn_status status)
 	struct kv_reason r = kv_lease_reason(status);
 
 	if (status == CAIRN_NOT_FOUND)
-		r = (struct kv_reason) { "CAIRN-0456", "there is no leader", NULL };
+		r = (struct kv_reason) { ERROR_ELECTION_NO_LEADER, "there is no leader", NULL };
 	return output_fail(kv_exit(status), r.id, r.cure, "elect show '%s': %s: %s",
 			   kv_text_show(name), cairn_status_name(status), r.text);
 }

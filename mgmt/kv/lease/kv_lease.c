@@ -3,6 +3,7 @@
 #include "mgmt/kv/lease/kv_lease.h"
 
 #include "dataplane/client/handle/direct.h"
+#include "mgmt/common/error_id.h"
 #include "mgmt/kv/kv_endpoints.h"
 #include "mgmt/kv/kv_print.h"
 #include "mgmt/os/clock.h"
@@ -17,7 +18,7 @@ int kv_lease_id(const char *text, uint64_t *ret_id)
 {
 	if (lease_id_parse(cairn_text(text), ret_id))
 		return CTL_EXIT_OK;
-	return output_fail(CTL_EXIT_USAGE, "CAIRN-0706",
+	return output_fail(CTL_EXIT_USAGE, ERROR_VALUE_INVALID,
 			   "use the 16 hexadecimal digits that cairnctl lease grant printed",
 			   "'%s' is not a lease ID", text);
 }
@@ -27,7 +28,7 @@ struct kv_reason kv_lease_reason(enum cairn_status status)
 	struct kv_reason r = kv_reason_of(status);
 
 	if (status == CAIRN_NOT_FOUND) {
-		r = (struct kv_reason) { "CAIRN-0452", "the lease has ended or never existed",
+		r = (struct kv_reason) { ERROR_LEASE_ENDED, "the lease has ended or never existed",
 					 "grant a new lease and write its keys again" };
 	} else if (status == CAIRN_DENIED) {
 		r.text =
@@ -93,7 +94,7 @@ int kv_lease_grant(const struct ctl_call *call)
 
 	if (!args_time(call->argument[0], &ttl_ns) || ttl_ns < CAIRN_LEASE_TTL_MIN_NS ||
 	    ttl_ns > CAIRN_LEASE_TTL_MAX_NS)
-		return output_fail(CTL_EXIT_USAGE, "CAIRN-0706",
+		return output_fail(CTL_EXIT_USAGE, ERROR_VALUE_INVALID,
 				   "use a duration from 1s to 365d, with a unit",
 				   "'%s' is not a valid TTL for a lease", call->argument[0]);
 	rc = kv_connect(call, OPERATIONS, &target);

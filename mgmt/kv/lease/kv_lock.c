@@ -17,6 +17,7 @@
 #include <unistd.h>
 
 #include "mgmt/cli/pool.h"
+#include "mgmt/common/error_id.h"
 #include "mgmt/kv/kv_print.h"
 #include "mgmt/kv/lease/kv_lease.h"
 #include "mgmt/kv/lease/lock_job.h"
@@ -55,7 +56,7 @@ int kv_lock_name(const char *text, struct cairn_bytes *ret_name)
 
 	if (rc || (ret_name->bytes != 0 && ret_name->bytes <= CAIRN_LOCK_NAME_BYTES_MAX))
 		return rc;
-	return output_fail(CTL_EXIT_USAGE, "CAIRN-0406", "use another name",
+	return output_fail(CTL_EXIT_USAGE, ERROR_TOO_LARGE, "use another name",
 			   "the name has %zu bytes; expected 1 to %u", ret_name->bytes,
 			   CAIRN_LOCK_NAME_BYTES_MAX);
 }
@@ -68,14 +69,15 @@ static int fail(const struct holder *h, int code, struct kv_reason r)
 
 static int fail_system(const struct holder *h, int error)
 {
-	return fail(h, CTL_EXIT_FAILED, (struct kv_reason) { "CAIRN-0422", strerror(error), NULL });
+	return fail(h, CTL_EXIT_FAILED,
+		    (struct kv_reason) { ERROR_OUT_OF_MEMORY, strerror(error), NULL });
 }
 
 static int fail_lost(const struct holder *h)
 {
 	return fail(h, CTL_EXIT_UNKNOWN,
 		    (struct kv_reason) {
-			    "CAIRN-0454",
+			    ERROR_LOCK_LOST,
 			    h->call->program
 				    ? "the lease was revoked or could not be renewed in time, so "
 				      "the command was stopped"
@@ -124,7 +126,7 @@ static int start_relay(struct holder *h)
 	int rc;
 
 	if (!process_tree_is_visible())
-		return output_fail(EXIT_CANNOT_EXECUTE, "CAIRN-0455",
+		return output_fail(EXIT_CANNOT_EXECUTE, ERROR_JOB_NOT_STARTED,
 				   "mount /proc for this PID namespace",
 				   "cannot run '%s': its processes would not be visible in /proc",
 				   h->call->program[0]);
@@ -225,7 +227,7 @@ static int fail_acquire(const struct holder *h, enum cairn_status status)
 {
 	if (status == CAIRN_BUSY || status == CAIRN_CONFLICT)
 		return fail(h, CTL_EXIT_CONFLICT,
-			    (struct kv_reason) { "CAIRN-0453", "another client holds the lock",
+			    (struct kv_reason) { ERROR_LOCK_HELD, "another client holds the lock",
 						 "cairnctl elect show NAME prints the holder" });
 	return fail(h, kv_exit(status), kv_lease_reason(status));
 }
@@ -391,7 +393,8 @@ static int start(struct holder *h, const struct cairn_leader *self, struct lock_
 			    h->until_ns + h->ttl_ns / WATCHDOG_SHARE);
 	if (rc == 0)
 		return CTL_EXIT_OK;
-	return output_fail(rc == -ENOENT ? EXIT_NO_SUCH_COMMAND : EXIT_CANNOT_EXECUTE, "CAIRN-0455",
+	return output_fail(rc == -ENOENT ? EXIT_NO_SUCH_COMMAND : EXIT_CANNOT_EXECUTE,
+			   ERROR_JOB_NOT_STARTED,
 			   "name a program and its arguments; for a shell command, use sh -c '...'",
 			   "cannot run '%s': %s", h->call->program[0], strerror(-rc));
 }
@@ -458,7 +461,7 @@ static int read_options(struct holder *h)
 	int rc = kv_lock_name(h->call->argument[0], &h->name);
 
 	if (!rc && h->value.bytes > CAIRN_LOCK_VALUE_BYTES_MAX)
-		rc = output_fail(CTL_EXIT_USAGE, "CAIRN-0406", "make it shorter",
+		rc = output_fail(CTL_EXIT_USAGE, ERROR_TOO_LARGE, "make it shorter",
 				 "the value has %zu bytes; expected 0 to %u", h->value.bytes,
 				 CAIRN_LOCK_VALUE_BYTES_MAX);
 	if (!rc)
@@ -471,7 +474,7 @@ static int read_options(struct holder *h)
 				   &h->min_hold_ns);
 	h->leave_running = args_option(h->call, "leave-running") != NULL;
 	if (!rc && !h->call->program && (h->min_hold_ns != 0 || h->leave_running))
-		rc = output_fail(CTL_EXIT_USAGE, "CAIRN-0705",
+		rc = output_fail(CTL_EXIT_USAGE, ERROR_ARGUMENT_COUNT,
 				 "add a command, or remove the option", "--%s needs a command",
 				 h->leave_running ? "leave-running" : "min-hold");
 	h->grace_ns = h->ttl_ns / 10;

@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "mgmt/cli/output.h"
+#include "mgmt/common/error_id.h"
 #include "mgmt/kv/lease/process_tree.h"
 #include "mgmt/os/clock.h"
 #include "replication/core/base.h"
@@ -220,7 +221,7 @@ static int kill_orphans(int keeper_signal, uint64_t since_ticks)
 	if (left[0])
 		output_note("warning: still running without the lock: %s", left);
 	return output_fail(
-		CTL_EXIT_UNKNOWN, "CAIRN-0454",
+		CTL_EXIT_UNKNOWN, ERROR_LOCK_LOST,
 		"if the machine was suspended or overloaded, use a longer --ttl",
 		"the lock was lost, because the process that held it missed its deadline "
 		"or was killed (signal %d); the command was stopped",

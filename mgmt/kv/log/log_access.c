@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "dataplane/client/handle/direct.h"
+#include "mgmt/common/error_id.h"
 #include "mgmt/formats/kv_text.h"
 #include "mgmt/kv/kv_record.h"
 #include "mgmt/kv/kv_scan.h"
@@ -73,7 +74,8 @@ int log_access_check_name(const char *name)
 {
 	if (clog_name_is_valid(name))
 		return CTL_EXIT_OK;
-	return output_fail(CTL_EXIT_USAGE, "CAIRN-0461", "use 1 to 63 letters, digits and . _ - :",
+	return output_fail(CTL_EXIT_USAGE, ERROR_LOG_NOT_FOUND,
+			   "use 1 to 63 letters, digits and . _ - :",
 			   "'%s' is not a valid log name", kv_text_show(cairn_text(name)));
 }
 
@@ -129,7 +131,7 @@ int log_access_delete(struct log_access *a, bool allow_newer)
 	while (status == CAIRN_BUSY && log_access_is_patient(a));
 	if (status == CAIRN_CONFLICT && !allow_newer)
 		return feedback_fail(
-			feedback_of(a), CTL_EXIT_CONFLICT, "CAIRN-0463",
+			feedback_of(a), CTL_EXIT_CONFLICT, ERROR_LOG_STOPPED,
 			"check it with cairnctl log info, then run the command again",
 			"log '%s' was created or restored meanwhile and was not deleted", a->name);
 	return status == CAIRN_OK || status == CAIRN_CONFLICT ? CTL_EXIT_OK : log_access_fail(a);
@@ -158,7 +160,7 @@ int log_access_fail(const struct log_access *a)
 				     r.text);
 	return feedback_fail(feedback_of(a),
 			     s->stop == CAIRN_LOG_DAMAGED ? CTL_EXIT_FAILED : CTL_EXIT_CONFLICT,
-			     "CAIRN-0463", s->stop < ARRAY_LEN(fixes) ? fixes[s->stop] : NULL,
+			     ERROR_LOG_STOPPED, s->stop < ARRAY_LEN(fixes) ? fixes[s->stop] : NULL,
 			     "log '%s': %s", a->name, cairn_log_stop_text(s->stop));
 }
 
@@ -169,12 +171,12 @@ int log_access_require(const struct log_access *a)
 	if (s->stop != CAIRN_LOG_RUNNING)
 		return log_access_fail(a);
 	if (s->restoring)
-		return feedback_fail(feedback_of(a), CTL_EXIT_CONFLICT, "CAIRN-0462",
+		return feedback_fail(feedback_of(a), CTL_EXIT_CONFLICT, ERROR_LOG_IN_USE,
 				     "wait, or repeat the deletion, or the restore with --missing",
 				     "log '%s' has not been restored or deleted completely",
 				     a->name);
 	if (s->exists)
 		return CTL_EXIT_OK;
-	return feedback_fail(feedback_of(a), CTL_EXIT_NOT_FOUND, "CAIRN-0461",
+	return feedback_fail(feedback_of(a), CTL_EXIT_NOT_FOUND, ERROR_LOG_NOT_FOUND,
 			     "cairnctl log list shows the logs", "there is no log '%s'", a->name);
 }

@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "mgmt/cli/user.h"
+#include "mgmt/common/error_id.h"
 #include "mgmt/formats/kv_text.h"
 #include "mgmt/kv/kv_event.h"
 #include "mgmt/kv/kv_record.h"
@@ -41,7 +42,7 @@ static int refuse_hosted(const struct log_access *a)
 {
 	if (strncmp(a->name, HOSTED_LOG_PREFIX, strlen(HOSTED_LOG_PREFIX)) != 0)
 		return CTL_EXIT_OK;
-	return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0462", "use the cairnctl hosted commands",
+	return output_fail(CTL_EXIT_CONFLICT, ERROR_LOG_IN_USE, "use the cairnctl hosted commands",
 			   "log '%s' is reserved for the hosted database '%s'", a->name,
 			   a->name + strlen(HOSTED_LOG_PREFIX));
 }
@@ -53,14 +54,15 @@ int log_refuse_foreign(const struct log_access *a)
 
 	if (rc || application[0] == '\0')
 		return rc;
-	return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0462", "change it through that application",
+	return output_fail(CTL_EXIT_CONFLICT, ERROR_LOG_IN_USE,
+			   "change it through that application",
 			   "log '%s' belongs to the application '%s'", a->name,
 			   kv_text_show(cairn_text(application)));
 }
 
 static int fail_busy(const struct log_access *a)
 {
-	return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0462",
+	return output_fail(CTL_EXIT_CONFLICT, ERROR_LOG_IN_USE,
 			   "stop that writer first, or add --force",
 			   "log '%s' has a live writer, '%s'", a->name,
 			   kv_text_show(cairn_text(cairn_log_status(a->log)->writer)));
@@ -87,7 +89,7 @@ static int confirm(const struct ctl_call *call, const struct log_access *a, cons
 	if (args_option(call, "yes"))
 		return CTL_EXIT_OK;
 	if (!user_is_terminal(STDIN_FILENO))
-		return output_fail(CTL_EXIT_USAGE, "CAIRN-0606",
+		return output_fail(CTL_EXIT_USAGE, ERROR_NOT_CONFIRMED,
 				   "add --yes to skip the confirmation",
 				   "cannot ask for confirmation because standard input is not a "
 				   "terminal");
@@ -95,7 +97,7 @@ static int confirm(const struct ctl_call *call, const struct log_access *a, cons
 	user_open("-", &unused);
 	if (fgets(line, sizeof(line), stdin) && strcmp(line, "yes\n") == 0)
 		return CTL_EXIT_OK;
-	return output_fail(CTL_EXIT_USAGE, "CAIRN-0606", NULL,
+	return output_fail(CTL_EXIT_USAGE, ERROR_NOT_CONFIRMED, NULL,
 			   "not confirmed; nothing was changed");
 }
 
@@ -152,11 +154,11 @@ static int publish_empty(struct log_access *a, uint64_t position)
 	enum cairn_status status;
 
 	if (s->snapshot_bytes != 0)
-		return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0462", "omit --before",
+		return output_fail(CTL_EXIT_CONFLICT, ERROR_LOG_IN_USE, "omit --before",
 				   "log '%s' has a snapshot, which --before would discard",
 				   a->name);
 	if (position > s->position)
-		return output_fail(CTL_EXIT_USAGE, "CAIRN-0461",
+		return output_fail(CTL_EXIT_USAGE, ERROR_LOG_NOT_FOUND,
 				   "cairnctl log tail shows positions",
 				   "--before %" PRIu64 " is after the end of the log, %" PRIu64,
 				   position, s->position);

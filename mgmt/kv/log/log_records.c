@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "mgmt/cli/user.h"
+#include "mgmt/common/error_id.h"
 #include "mgmt/kv/kv_print.h"
 #include "mgmt/kv/log/log_priv.h"
 
@@ -69,8 +70,8 @@ static int append_input(struct log_access *a)
 		if (n < 0 && errno == EINTR)
 			continue;
 		if (n < 0 || (n == 0 && user_errno(0) != 0)) {
-			rc = output_fail(CTL_EXIT_FAILED, "CAIRN-0414", NULL, "standard input: %s",
-					 strerror(user_errno(errno)));
+			rc = output_fail(CTL_EXIT_FAILED, ERROR_INPUT_FAILED, NULL,
+					 "standard input: %s", strerror(user_errno(errno)));
 			break;
 		}
 		bytes += (size_t)n;
@@ -78,7 +79,7 @@ static int append_input(struct log_access *a)
 			buffer[bytes++] = '\n';
 		rc = append_lines(a, buffer, &bytes, searched);
 		if (!rc && bytes > LINE_BYTES_MAX)
-			rc = output_fail(CTL_EXIT_USAGE, "CAIRN-0406",
+			rc = output_fail(CTL_EXIT_USAGE, ERROR_TOO_LARGE,
 					 "split it into several lines",
 					 "a line on standard input has over 16 MiB");
 	}
@@ -104,8 +105,8 @@ static int append(const struct ctl_call *call, struct log_access *a)
 
 	for (unsigned i = 1; i < call->argument_count && !rc; i++)
 		if (call->argument[i][0] == '\0')
-			rc = output_fail(CTL_EXIT_USAGE, "CAIRN-0406", "give it at least one byte",
-					 "record %u is empty", i);
+			rc = output_fail(CTL_EXIT_USAGE, ERROR_TOO_LARGE,
+					 "give it at least one byte", "record %u is empty", i);
 	if (!rc)
 		rc = log_take_over(call, a, true);
 	if (rc)
@@ -175,7 +176,7 @@ static int print_records(const struct ctl_call *call, struct log_access *a, uint
 		if (status != CAIRN_NOT_FOUND || (!follows && !log_access_is_patient(a)))
 			return log_access_fail(a);
 		if (!follows && s->caught_up && s->silent_ns > a->patience_ns)
-			return output_fail(CTL_EXIT_UNREACHABLE, "CAIRN-0463",
+			return output_fail(CTL_EXIT_UNREACHABLE, ERROR_LOG_STOPPED,
 					   "start a writer, which completes the takeover",
 					   "log '%s' may have further records, because its last "
 					   "takeover was interrupted",
@@ -197,7 +198,7 @@ static int tail(const struct ctl_call *call, struct log_access *a)
 	if (!rc && !args_option(call, "follow"))
 		rc = log_access_require(a);
 	if (!rc && options.position > s->committed && !s->has_writer)
-		rc = output_fail(CTL_EXIT_USAGE, "CAIRN-0461", "omit --from",
+		rc = output_fail(CTL_EXIT_USAGE, ERROR_LOG_NOT_FOUND, "omit --from",
 				 "--from %" PRIu64 " is after the end of the log, %" PRIu64,
 				 options.position, s->committed);
 	if (!rc)

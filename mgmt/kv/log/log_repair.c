@@ -3,6 +3,7 @@
  */
 #include <inttypes.h>
 
+#include "mgmt/common/error_id.h"
 #include "mgmt/kv/kv_scan.h"
 #include "mgmt/kv/log/log_priv.h"
 #include "mgmt/kv/log/log_segments.h"
@@ -77,7 +78,7 @@ static int read_all(struct log_access *a, const struct log_segments *segments)
 		return rc;
 	if (segments->count != 0 &&
 	    cairn_log_status(a->log)->snapshot_position != segments->snapshot.position)
-		return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0463", "run the command again",
+		return output_fail(CTL_EXIT_CONFLICT, ERROR_LOG_STOPPED, "run the command again",
 				   "log '%s' got a new snapshot during the repair", a->name);
 	direct_log_assume(a->log, segments->found, segments->count);
 	do
@@ -98,7 +99,8 @@ static int report(const struct log_access *a)
 			    max_u64(s->committed, s->snapshot_position));
 	else if (s->stop == CAIRN_LOG_DAMAGED)
 		return output_fail(
-			CTL_EXIT_FAILED, "CAIRN-0463", "restore it from a backup, or delete it",
+			CTL_EXIT_FAILED, ERROR_LOG_STOPPED,
+			"restore it from a backup, or delete it",
 			"log '%s' cannot be repaired, because its snapshot is incomplete", a->name);
 	else
 		return log_access_fail(a);
