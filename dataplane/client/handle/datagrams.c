@@ -326,8 +326,9 @@ bool datagrams_receive(struct cairn *c, bool all)
 	if (client_has_transport(c))
 		return transport_receive(c, rounds);
 	if (all || expects_udp(c)) {
+		bool has_just_polled = c->poll_ns != 0 && c->was_empty;
 		/* The kernel would search for a second message, which is unlikely so soon. */
-		bool expects_one = !all && c->poll_ns != 0 && c->was_empty && c->open == 1;
+		bool expects_one = !all && has_just_polled && c->open == 1;
 		int count = receive(c, expects_one ? 1 : GSO_READS, MSG_DONTWAIT);
 
 		receive_rest(c, count, rounds);

@@ -208,9 +208,10 @@ void primary_poll(struct primary *p, const struct api_view *view, struct monitor
 	bool is_able = can_hold && p->has_link && p->connected_ns != 0;
 	bool is_ready = is_able && redis_is_healthy(r) && now_ns - p->connected_ns >= LISTEN_NS;
 	bool drains = r->supervisor.state == SUPERVISOR_STOPPING && r->silent_ns < REDIS_STALLED_NS;
+	bool serves_clients = redis_is_healthy(r) || drains;
 	bool defers = must_defer(c, &table);
 
-	round.may_stay = is_able && !defers && (redis_is_healthy(r) || drains);
+	round.may_stay = is_able && !defers && serves_clients;
 	round.may_claim = is_ready && !defers && is_majority(s, heard_within(s, silent_ns));
 	p->is_elected = primary_decide(p->is_elected, &round);
 	must(!p->is_elected || is_able); /* a node without a majority gives the address up */
