@@ -7,8 +7,9 @@
 #define CAIRN_MGMT_CLI_ASK_H
 
 #include "mgmt/cli/args.h"
+#include "mgmt/common/ctl_proto.h"
 
-#define ASK_UNREACHABLE "UNREACHABLE"
+#define ASK_UNREACHABLE CTL_CLUSTER_UNREACHABLE
 #define ASK_PATH_BYTES	256u
 
 /* ask_text: a member of an object, when it is a string; other when not. */

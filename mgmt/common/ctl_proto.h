@@ -68,7 +68,8 @@
  * GET  command?command=N     {"command", "done": bool, "index"}, or its error
  * POST audit?by=..&text=..   200, {"record": n}: the record has been logged
  * GET  audit?record=n        {"kept": bool}: the record is durable
- * GET  overview?after=N      {"status", "links": [{"a", "b", "up", "rtt_us"}], "samples": those
+ * GET  overview?after=N      {"state": the cluster status from this node alone, "status",
+ *                "links": [{"a", "b", "up", "rtt_us"}], "samples": those
  *                after N (mgmt/telemetry/history.h), "events": the newest}
  * GET  top       {"node", "seen_permille": share of requests captured, "programs", "keys"} since
  *                the previous request; empty the first time (mgmt/telemetry/busiest.h)
@@ -165,15 +166,16 @@
  * three of them.
  */
 #define CTL_CLUSTER_HEALTHY    "HEALTHY"
-#define CTL_CLUSTER_WARNINGS   "WARNINGS"   /* healthy; something wants attention (cairnctl only) */
+#define CTL_CLUSTER_WARNINGS   "WARNINGS"   /* healthy; something wants attention */
 #define CTL_CLUSTER_DEGRADED   "DEGRADED"   /* fewer members or voters than there are to be */
 #define CTL_CLUSTER_READ_ONLY  "READ_ONLY"  /* fewer members than copies_min: no updates */
 #define CTL_CLUSTER_RECOVERING "RECOVERING" /* starts from disks, or from a backup */
 #define CTL_CLUSTER_NO_QUORUM  "NO_QUORUM"  /* no majority of voters: neither reads nor updates */
 #define CTL_CLUSTER_UNKNOWN    "UNKNOWN"    /* this node does not run, or knows no cluster */
 
-/* The cluster serves, but its replicas differ (cairnctl only). */
+/* The cluster serves, but its replicas differ. Like WARNINGS, it is never a "cluster.state". */
 #define CTL_CLUSTER_INCONSISTENT "INCONSISTENT"
+#define CTL_CLUSTER_UNREACHABLE	 "UNREACHABLE" /* no node responded */
 
 /*
  * Fields of the status answer. null: not known.

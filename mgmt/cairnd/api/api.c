@@ -80,7 +80,7 @@ json_t *api_problem(const struct problem *p)
 bool api_healthy(const struct api_view *view)
 {
 	struct cluster_look look = api_look(view);
-	const char *state = api_state(view), *cluster = cluster_status(&look);
+	const char *state = api_state(view);
 	struct totals totals;
 
 	if (strcmp(state, CTL_STATE_SERVING) != 0 && strcmp(state, CTL_NODE_VOTING) != 0)
@@ -89,8 +89,7 @@ bool api_healthy(const struct api_view *view)
 	if (api_stalled(view, &totals) || totals.log_wait_ds != 0)
 		return false;
 	/* Of another release's dataplane no more is known than what it says itself. */
-	return view->foreign || (strcmp(cluster, CTL_CLUSTER_HEALTHY) == 0 ||
-				 strcmp(cluster, CTL_CLUSTER_DEGRADED) == 0);
+	return view->foreign || cluster_state_is_available(cluster_status(&look));
 }
 
 /* ---- status ---------------------------------------------------------------------------------- */

@@ -397,7 +397,7 @@ void api_metrics(const struct api_view *view, const struct latency_region *laten
 			    .look = api_look(view) };
 
 	s.counts = view->region && !view->foreign && totals_polling(view->region);
-	if (strcmp(cluster_status(&s.look), CTL_CLUSTER_UNKNOWN) != 0)
+	if (cluster_status(&s.look) != CLUSTER_UNKNOWN)
 		s.service = s.look.service;
 	for (uint8_t n = 0; s.service && n < NODES_MAX; n++)
 		s.nodes |= (uint8_t)((s.service->state.node[n].want != WANT_NONE) << n);

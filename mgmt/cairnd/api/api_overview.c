@@ -7,6 +7,7 @@
 #include "mgmt/common/backup_schedule.h"
 #include "mgmt/shared/shared_config.h"
 #include "mgmt/telemetry/display.h"
+#include "mgmt/telemetry/node_report.h"
 
 #define EVENTS_SHOWN 40u
 
@@ -105,6 +106,20 @@ static json_t *newest_events(const struct events *events, bool redacted)
 	return list;
 }
 
+/* Returns what `cairnctl status` would show if it queried only this node. */
+static json_t *summarize(const struct api_view *view, json_t *status)
+{
+	struct cluster_look look = api_look(view);
+
+	if (!cluster_known(&look))
+		return json_string(api_state(view));
+	json_t *responses = json_pack("[O]", status);
+	json_t *word = json_string(node_report_cluster_status(responses, status));
+
+	json_decref(responses);
+	return word;
+}
+
 json_t *api_overview(const struct api_view *view, const struct events *events, uint64_t after,
 		     bool redacted)
 {
@@ -115,6 +130,7 @@ json_t *api_overview(const struct api_view *view, const struct events *events, u
 	if (redacted)
 		json_object_del(status, BACKUP_SCHEDULE_FIELD);
 	json_object_del(status, SHARED_FIELD);
+	api_set(object, CTL_FIELD_STATE, summarize(view, status));
 	api_set(object, "status", status);
 	api_set(object, "links", links_json(view, json_object_get(status, CTL_FIELD_MEMBERS)));
 	api_set(object, "samples", history_json(&view->monitor->history, after));

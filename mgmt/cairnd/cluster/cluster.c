@@ -192,28 +192,6 @@ bool cluster_awaits_nodes(const struct cluster_look *look)
 	return s->awaited != 0;
 }
 
-const char *cluster_status(const struct cluster_look *look)
-{
-	if (!cluster_known(look))
-		return CTL_CLUSTER_UNKNOWN;
-	const struct membership_state *s = cluster_agreed(look);
-	uint8_t alive = cluster_living(look);
-	if (!cluster_quorum(look))
-		return CTL_CLUSTER_NO_QUORUM;
-	if (alive == 0 || s->closed ||
-	    (membership_is_restart_view(s) && membership_supports(s, FEATURE_RECONCILED_RESTART)))
-		return CTL_CLUSTER_RECOVERING;
-	if (s->engine == ENGINE_HERMES && cluster_awaits_nodes(look))
-		return CTL_CLUSTER_NO_QUORUM;
-	if (cluster_copies(look) < s->copies_min || look->view_is_stuck)
-		return CTL_CLUSTER_READ_ONLY;
-	if ((expected(s) & ~alive) != 0 ||
-	    (wanted(s, WANT_WITNESS) & ~cluster_heard_set(look)) != 0 || any_disconnected(look) ||
-	    look->leaderless || look->service->evidence != 0)
-		return CTL_CLUSTER_DEGRADED;
-	return CTL_CLUSTER_HEALTHY;
-}
-
 static bool has_full_member(const struct cluster_look *look)
 {
 	for (uint8_t n = 0; n < NODES_MAX; n++)
@@ -223,22 +201,44 @@ static bool has_full_member(const struct cluster_look *look)
 	return false;
 }
 
+static struct cluster_facts gather_facts(const struct cluster_look *look)
+{
+	if (!cluster_known(look))
+		return (struct cluster_facts) { .knows_cluster = false };
+	const struct membership_state *s = cluster_agreed(look);
+	uint8_t alive = cluster_living(look);
+	bool reconciles =
+		membership_is_restart_view(s) && membership_supports(s, FEATURE_RECONCILED_RESTART);
+	bool lacks_member = (expected(s) & ~alive) != 0 || look->service->evidence != 0;
+	bool lacks_witness = (wanted(s, WANT_WITNESS) & ~cluster_heard_set(look)) != 0;
+	bool waits_for_log = look->log_stalled && lives(look, look->service->node);
+
+	return (struct cluster_facts) {
+		.knows_cluster = true,
+		.has_quorum = cluster_quorum(look),
+		.is_restarting = alive == 0 || s->closed || reconciles,
+		.awaits_nodes = s->engine == ENGINE_HERMES && cluster_awaits_nodes(look),
+		.lacks_copies = cluster_copies(look) < s->copies_min || look->view_is_stuck,
+		.lacks_nodes = lacks_member || lacks_witness || any_disconnected(look),
+		.has_leaderless_shard = look->leaderless,
+		.cannot_store = has_full_member(look) || waits_for_log,
+		.refuses_credentials = look->refuses_credentials,
+		.has_several_members = raft_bits(alive) > 1,
+	};
+}
+
+enum cluster_state cluster_status(const struct cluster_look *look)
+{
+	struct cluster_facts facts = gather_facts(look);
+
+	return cluster_state_of_membership(&facts);
+}
+
 const char *cluster_client_status(const struct cluster_look *look)
 {
-	const char *status = cluster_status(look);
+	struct cluster_facts facts = gather_facts(look);
 
-	if (look->leaderless && strcmp(status, CTL_CLUSTER_READ_ONLY) == 0)
-		return CTL_CLUSTER_NO_QUORUM;
-	if (strcmp(status, CTL_CLUSTER_HEALTHY) != 0 && strcmp(status, CTL_CLUSTER_DEGRADED) != 0)
-		return status;
-	if (look->leaderless)
-		return CTL_CLUSTER_NO_QUORUM;
-	if (has_full_member(look) || (look->log_stalled && lives(look, look->service->node)))
-		return CTL_CLUSTER_READ_ONLY;
-	if (look->refuses_credentials)
-		return raft_bits(cluster_living(look)) > 1 ? CTL_CLUSTER_DEGRADED
-							   : CTL_CLUSTER_NO_QUORUM;
-	return status;
+	return cluster_state_name(cluster_state_for_clients(&facts));
 }
 
 /* ---- one node -------------------------------------------------------------------------------- */

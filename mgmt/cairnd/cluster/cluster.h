@@ -11,6 +11,7 @@
 
 #include "dataplane/telemetry/control.h"
 #include "mgmt/common/config.h"
+#include "mgmt/telemetry/cluster_state.h"
 
 struct cluster_look {
 	const struct config *config;
@@ -30,8 +31,8 @@ struct cluster_look {
 /* cluster_patience_ns: a node that was not heard for so long counts as silent. */
 uint64_t cluster_patience_ns(const struct config *config);
 
-/* cluster_status: CTL_CLUSTER_*. */
-const char *cluster_status(const struct cluster_look *look);
+/* Returns the state of the membership, as this node observes it. */
+enum cluster_state cluster_status(const struct cluster_look *look);
 
 /*
  * Returns what a client of this node can do now. Unlike cluster_status, this also reflects a full

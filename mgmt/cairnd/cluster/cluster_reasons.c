@@ -220,7 +220,7 @@ static void tell_whole(const struct cluster_look *look, const struct reasons *r)
 {
 	const struct membership_state *s = cluster_agreed(look);
 	uint8_t voters = look->service->conf.voters | look->service->conf.voters_old;
-	const char *state = cluster_status(look);
+	enum cluster_state state = cluster_status(look);
 	bool led = look->service->leader < NODES_MAX;
 	char names[NODE_NAMES_BYTES];
 
@@ -228,7 +228,7 @@ static void tell_whole(const struct cluster_look *look, const struct reasons *r)
 		tell_founders(look, r);
 	else if (cluster_awaits_nodes(look))
 		tell_awaited(look, r);
-	else if (strcmp(state, CTL_CLUSTER_NO_QUORUM) == 0)
+	else if (state == CLUSTER_NO_QUORUM)
 		tell(r, PROBLEM_NO_QUORUM, "no quorum: this node can reach %u of %u voters%s%s",
 		     raft_bits(voters & cluster_heard_set(look)), raft_bits(voters),
 		     led ? "" : " and knows no leader",
@@ -237,20 +237,20 @@ static void tell_whole(const struct cluster_look *look, const struct reasons *r)
 			     : ". An election may be in progress, the voters may be unable to "
 			       "reach each other, or the node with the newest log may be down. If "
 			       "this node's disk was reformatted, its vote does not count");
-	else if (strcmp(state, CTL_CLUSTER_READ_ONLY) == 0 && cluster_copies(look) >= s->copies_min)
+	else if (state == CLUSTER_READ_ONLY && cluster_copies(look) >= s->copies_min)
 		tell(r, PROBLEM_VIEW_STUCK,
 		     "writes wait for %s, which the cluster has not excluded",
 		     node_names(look, s->members & (uint8_t)~cluster_living(look), names));
-	else if (strcmp(state, CTL_CLUSTER_READ_ONLY) == 0)
+	else if (state == CLUSTER_READ_ONLY)
 		tell(r, PROBLEM_READ_ONLY,
 		     "writes are rejected: %u members%s, but copies_min is %u",
 		     cluster_copies(look), s->engine == ENGINE_RAFT ? " reachable" : "",
 		     s->copies_min);
-	else if (strcmp(state, CTL_CLUSTER_RECOVERING) == 0 && s->closed)
+	else if (state == CLUSTER_RECOVERING && s->closed)
 		tell(r, PROBLEM_UNRESTORED,
 		     "the cluster was created with --for-backup and serves no clients until the "
 		     "backup is restored");
-	else if (strcmp(state, CTL_CLUSTER_RECOVERING) == 0)
+	else if (state == CLUSTER_RECOVERING)
 		tell(r, PROBLEM_RECOVERING,
 		     "the cluster is recovering from its disks: %u of %u voters reachable",
 		     raft_bits(voters & cluster_heard_set(look)), raft_bits(voters));

@@ -70,12 +70,12 @@ static void unverified_members_are_not_healthy(void **state)
 	struct cluster_look look = { .config = &config, .service = &s };
 
 	(void)state;
-	assert_string_equal(cluster_status(&look), CTL_CLUSTER_HEALTHY);
+	assert_int_equal(cluster_status(&look), CLUSTER_HEALTHY);
 	s.peer[2].unverified = true;
-	assert_string_equal(cluster_status(&look), CTL_CLUSTER_DEGRADED);
+	assert_int_equal(cluster_status(&look), CLUSTER_DEGRADED);
 	assert_string_equal(cluster_node_state(&look, 2), CTL_STATE_WAITING);
 	s.peer[0].unverified = s.peer[1].unverified = true;
-	assert_string_equal(cluster_status(&look), CTL_CLUSTER_RECOVERING);
+	assert_int_equal(cluster_status(&look), CLUSTER_RECOVERING);
 }
 
 static void drained_raft_node_stores_writes_for_a_failed_member(void **state)
@@ -89,12 +89,12 @@ static void drained_raft_node_stores_writes_for_a_failed_member(void **state)
 	s.state.members = 0x3;
 	s.state.node[2].flags = MEMBER_DRAINED;
 	s.peer[1].failed = true;
-	assert_string_equal(cluster_status(&look), CTL_CLUSTER_DEGRADED);
+	assert_int_equal(cluster_status(&look), CLUSTER_DEGRADED);
 	s.health.raft_voters = RAFT_VOTERS_REPORTED | 0x3;
-	assert_string_equal(cluster_status(&look), CTL_CLUSTER_READ_ONLY);
+	assert_int_equal(cluster_status(&look), CLUSTER_READ_ONLY);
 	s.health.raft_voters = RAFT_VOTERS_REPORTED | 0x7;
 	s.state.members = 0x1; /* the view itself has too few members */
-	assert_string_equal(cluster_status(&look), CTL_CLUSTER_READ_ONLY);
+	assert_int_equal(cluster_status(&look), CLUSTER_READ_ONLY);
 }
 
 /* warn_late: counts, and keeps the last text. */
