@@ -305,11 +305,63 @@ def cloned_template(new_machine):
     machine.prepare()
     expect("Overwriting" not in machine.boot(), "an unencrypted template is overwritten")
     machine.expect_encrypted()
-    for data in "config/node.toml", "cairn/stream-0.wal":
+    for data in "config/node.toml", "cairn/stream-0.wal", "an-operators-backup":
         machine.write(f"data/{data}", "data")
         machine.write("data/renew-volume", "")
-        expect("formatted" not in machine.boot() and machine.read(f"data/{data}"), "a node is lost")
+        expect("formatted" not in machine.boot() and machine.read(f"data/{data}"), f"lost {data}")
         os.unlink(machine.path(f"data/{data}"))
+    for name in "identity", "recovery-key.next", "keys/cluster.keys", "journal/system.journal":
+        machine.write(f"data/{name}", name)
+    expect("formatted" in machine.boot(), "the appliance's own files prevent the renewal")
+
+
+def damaged_settings(new_machine):
+    """A factory reset ends the attempts to restore a template's settings."""
+    machine = new_machine(Cloned)
+    machine.add_tpm()
+    machine.write("boot/template.tar", "damaged" * 100)
+    expect("settings cannot be copied" in machine.boot(), "the boot ignores the damage")
+    machine.do("/usr/lib/cairn/reset", "everything")
+    machine.expect_encrypted()
+
+
+def inherited_disk(new_machine):
+    """The data partition has a new key, and the data disk appears later or under another ID."""
+    machine = new_machine(Volumes)
+    machine.prepare()
+    machine.volume("open_with_key /dev/log $recovery_key && finish_volume /dev/log CAIRN-LOG && "
+                   "cp /dev/log /tmp/log && mkdir /dev/disk/by-id && "
+                   "ln -s /dev/log /dev/disk/by-id/other")
+    template = machine.shell("cryptsetup luksUUID /dev/log").stdout
+    machine.write("data/config/disk", "id = other\n")
+    machine.write("test/key", "the clone's key")
+    # With --token-type, cryptsetup takes the existing passphrase from the TPM.
+    machine.play({"cryptsetup": '[[ $* != *--token-type* ]] || '
+                  'set -- "${@:1:6}" -d /test/tpm /dev/log /data/recovery-key\n'
+                  + STAND_INS["cryptsetup"], "lsblk": ""})
+
+    def attach(steps=-1):
+        machine.do("sh", "-c", "cp /test/key /data/recovery-key; "
+                   "rm -f /dev/mapper/* /run/cairn-setup/data-disk")
+        return machine.shell("/usr/lib/cairn/data-disk attach /data/config/disk", steps)
+
+    def is_renewed():
+        done = attach()
+        expect(done.returncode == 0 and machine.opens("/test/key", "/dev/log"), done.stdout)
+        return machine.shell("cryptsetup luksUUID /dev/log").stdout != template
+
+    for steps in itertools.count():
+        machine.rewind()
+        finished = attach(steps)
+        expect(is_renewed() and not machine.opens("/test/old", "/dev/log"),
+               f"the template's key remains after step {steps}")
+        if finished:
+            break
+    for data in "data/config/node.toml", "var/lib/cairn/stream-0.wal.quarantined":
+        machine.rewind()
+        machine.write(data, "data")
+        expect(not is_renewed(), f"the disk is formatted despite {data}")
+        os.unlink(machine.path(data))
 
 
 def test(build, names):
@@ -324,7 +376,7 @@ def test(build, names):
         try:
             for case in (first_boot, conversion, data_is_never_converted, failing_tpm,
                          interrupted_plain_format, damaged_or_locked, replaced_tpm, rotated_key,
-                         cloned_template):
+                         cloned_template, damaged_settings, inherited_disk):
                 if case.__name__ in names or not names:
                     case(new_machine)
                     note(f"passed: {case.__name__}")

@@ -241,6 +241,9 @@ def clones(machine):
     machine.plug(node_toml=NODE)
     key = start("d", 3)
     expect(machine.read("data/config/node.toml") and start("e", 4) == key, "a node may move")
+    machine.unplug()
+    machine.do("sh", "-c", "rm /data/config/node.toml /var/lib/cairn/*")
+    expect(start("e", 4) == key, "a node that has moved is no clone once its data is unavailable")
 
 
 def malformed(machine):
