@@ -16,19 +16,21 @@
 #define CAIRN_STORAGE_PACE_H
 
 #include "replication/core/base.h"
+#include "replication/core/time_units.h"
 
-#define PACE_FAST_NS	  100000u      /* a disk with a shorter typical write is never paced */
-#define PACE_STALL_NS	  3000000u     /* a stall takes at least this long */
-#define PACE_STALL_TIMES  8u	       /* and at least this multiple of a typical write */
-#define PACE_APART_NS	  20000000u    /* stalls closer together count as one */
-#define PACE_RECUR_NS	  1250000000u  /* stalls further apart start no pacing */
-#define PACE_EASE_NS	  100000000u   /* the interval shrinks by 1/64 this often */
-#define PACE_INTERVAL_NS  1000000u     /* maximum interval */
-#define PACE_TIMES_MAX	  4u	       /* or this many typical write times, if that is longer */
-#define PACE_FAILURES_MAX 16u	       /* frequent stalls at that maximum before giving up */
-#define PACE_REST_NS	  10000000000u /* how long pacing then stays disabled */
-#define PACE_FEW	  8u	       /* a light load has fewer records per maximum interval */
-#define PACE_MANY	  12u	       /* updates in a large round */
+/* A disk with a shorter typical write is never paced. */
+#define PACE_FAST_NS	  (100 * NSEC_PER_USEC)
+#define PACE_STALL_NS	  (3 * NSEC_PER_MSEC)	 /* a stall takes at least this long */
+#define PACE_STALL_TIMES  8u			 /* and at least this multiple of a typical write */
+#define PACE_APART_NS	  (20 * NSEC_PER_MSEC)	 /* stalls closer together count as one */
+#define PACE_RECUR_NS	  (1250 * NSEC_PER_MSEC) /* stalls further apart start no pacing */
+#define PACE_EASE_NS	  (100 * NSEC_PER_MSEC)	 /* the interval shrinks by 1/64 this often */
+#define PACE_INTERVAL_NS  NSEC_PER_MSEC		 /* maximum interval */
+#define PACE_TIMES_MAX	  4u  /* or this many typical write times, if that is longer */
+#define PACE_FAILURES_MAX 16u /* frequent stalls at that maximum before giving up */
+#define PACE_REST_NS	  (10 * NSEC_PER_SEC) /* how long pacing then stays disabled */
+#define PACE_FEW	  8u  /* a light load has fewer records per maximum interval */
+#define PACE_MANY	  12u /* updates in a large round */
 #define PACE_ROUND	  16u
 #define PACE_BURSTS	  3u /* a wait must gather this many bursts to be useful */
 

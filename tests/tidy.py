@@ -15,6 +15,7 @@ import sys
 
 sys.dont_write_bytecode = True
 import tidy_names  # noqa: E402
+import tidy_units  # noqa: E402
 
 TOP = {"meson.build", "dataplane", "replication", "storage", "mgmt", "tests", "perf", "docs",
        "README.md", "LICENSE", "quickstart", "meson_options.txt"}
@@ -545,6 +546,7 @@ def check_file(t, path):
     if suffix in (".c", ".h", ".cc"):
         check_c(t, path, text, lines)
         tidy_names.check(t, path, lines)
+        tidy_units.check(t, path, strip_comments(text))
     if suffix == ".md":
         check_links(t, path, text)
         check_indexed(t, path)

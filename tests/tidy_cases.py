@@ -20,6 +20,15 @@ def body(text):
 # (path, content, part of the message that must appear)
 CASES = [
     ("mgmt/x.c", body('\treturn fail("CAIRN-0401");\n'), "bare error ID CAIRN-0401"),
+    ("mgmt/x.c", C + "#define MS 1000000ull\n", "private time unit"),
+    ("mgmt/x.c", C + "#define NS_PER_S (1000 * NSEC_PER_MSEC)\n", "private time unit"),
+    ("mgmt/x.c", C + "#define SECOND_NS NSEC_PER_SEC\n", "private time unit"),
+    ("mgmt/x.c", C + "#define HOST_MS 1000000ull\n", "private time unit"),
+    ("storage/x.c", C + "#define RETRY_NS 1000000000u\n", "bare time conversion"),
+    ("storage/x.c", body("\treturn e->now_ns / 1000000;\n"), "bare time conversion"),
+    ("storage/x.c", body("\treturn 1000ull * e->every_s;\n"), "bare time conversion"),
+    ("storage/x.c", body("\te->tv_nsec %= 1000;\n"), "bare time conversion"),
+    ("perf/x.c", body("\treturn e->warmup * 1e9;\n"), "bare time conversion"),
     ("replication/x.c", C + "#include <stdio.h>\n", "may not include <stdio.h>"),
     ("replication/x.c", C + '#include "storage/wal.h"\n', "replication may not include storage"),
     ("storage/x.c", C + '#include "dataplane/port/frame.h"\n', "storage may not include dataplane"),
@@ -102,6 +111,11 @@ CASES = [
 # Must not be flagged: what looks bad but is in a comment, a string or another word.
 INNOCENT = [
     ("storage/x.c", GOOD),
+    ("storage/x.c", body("\treturn e->now_ns / NSEC_PER_MSEC; /* not now_ns / 1000000 */\n")),
+    ("storage/x.c", body("\treturn e->bytes / 1000 * e->permille;\n")),
+    ("storage/x.c", C + "#define RETRY_MS 1000u\n#define RETRY_NS (5 * NSEC_PER_SEC)\n"),
+    ("storage/x.c", C + "#define LINES_PER_SECOND 20u\n"),
+    ("tests/x.c", C + "#define MS 1000000ull\n"),
     ("mgmt/cairnctl/x.c", C + '#include "mgmt/cairnctl/kv.h"\n#include "mgmt/cli/args.h"\n'),
     ("storage/high/x.c", C + '#include "storage/high/x.h"\n#include "storage/low/x.h"\n'),
     ("storage/x.c", C + '#include "storage/high/x.h"\n'),

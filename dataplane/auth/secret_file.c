@@ -7,6 +7,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "replication/core/time_units.h"
+
 static ssize_t read_checked(int fd, char *out, size_t bytes)
 {
 	struct stat st;
@@ -55,7 +57,7 @@ uint64_t secret_file_stamp(const char *path)
 
 	if (stat(path, &st) < 0)
 		return 0;
-	stamp = (uint64_t)st.st_ctim.tv_sec * 1000000000u + (uint64_t)st.st_ctim.tv_nsec;
+	stamp = (uint64_t)st.st_ctim.tv_sec * NSEC_PER_SEC + (uint64_t)st.st_ctim.tv_nsec;
 	stamp = ((stamp * prime + st.st_ino) * prime + (uint64_t)st.st_size) * prime + st.st_mode;
 	return stamp << 1 | 1;
 }

@@ -9,17 +9,19 @@
 #include "dataplane/log/spilling.h"
 #include "replication/core/crc.h"
 #include "replication/core/space/prune.h"
+#include "replication/core/time_units.h"
 #include "replication/replica_inspect.h"
 #include "replication/replica_storage.h"
 
-#define IDLE_TIMEOUT_NS	    1000000000ull  /* without a new fragment */
-#define DELIVERY_TIMEOUT_NS 10000000000ull /* for space in the log or a table */
-#define LINGER_NS	    1000000000ull  /* keeps a released body for clients still reading */
-#define COLLECT_NS	    1000000ull	   /* between garbage collections */
-#define QUIET_NS	    10000000ull	   /* without fragments before a collection runs alone */
-#define RECHECK_NS	    100000ull	   /* between checks while yielding */
-#define WAIT_MAX_NS	    100000000ull
-#define CLIENT_PIECES	    128u /* fragments in flight from all clients */
+#define IDLE_TIMEOUT_NS	    NSEC_PER_SEC	/* without a new fragment */
+#define DELIVERY_TIMEOUT_NS (10 * NSEC_PER_SEC) /* for space in the log or a table */
+#define LINGER_NS	    NSEC_PER_SEC  /* keeps a released body for clients still reading */
+#define COLLECT_NS	    NSEC_PER_MSEC /* between garbage collections */
+/* Time without fragments before a collection runs alone. */
+#define QUIET_NS      (10 * NSEC_PER_MSEC)
+#define RECHECK_NS    (100 * NSEC_PER_USEC) /* between checks while yielding */
+#define WAIT_MAX_NS   (100 * NSEC_PER_MSEC)
+#define CLIENT_PIECES 128u /* fragments in flight from all clients */
 
 void large_init(struct large *l, struct shards *shards, struct large_messages *messages)
 {

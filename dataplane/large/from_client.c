@@ -6,11 +6,12 @@
 #include "dataplane/large/large_priv.h"
 
 #include "replication/core/space/reserve.h"
+#include "replication/core/time_units.h"
 #include "replication/replica.h"
 #include "replication/replica_inspect.h"
 #include "replication/replica_storage.h"
 
-#define RECHECK_NS 100000ull /* between checks for free memory */
+#define RECHECK_NS (100 * NSEC_PER_USEC) /* between checks for free memory */
 /* Bodies per incarnation. The top 16 bits of a name are reserved to distinguish node groups. */
 #define NUMBERS_MAX ((1ull << 48) / WORKERS_MAX - 1)
 
@@ -237,7 +238,8 @@ static enum outcome fetch_queued(struct large *l, const struct queue_message *qu
 	     WIRE_OK);
 	must(reference_decode(m.value + edit_written_at(&m), &r));
 	if (m.patience_ms != 0)
-		m.patience_ms = (uint16_t)((queued->until_ns - l->base->now_ns - 1) / 1000000 + 1);
+		m.patience_ms =
+			(uint16_t)((queued->until_ns - l->base->now_ns - 1) / NSEC_PER_MSEC + 1);
 	if (transfer_of_request(l, &queued->header, m.id))
 		return OUTCOME_TAKEN; /* a pushed duplicate has bypassed the queue */
 	outcome = fetch(l, &info, &queued->header, &m, &r, NULL);

@@ -7,9 +7,10 @@
 #include "dataplane/large/large_priv.h"
 
 #include "replication/core/space/starvation.h"
+#include "replication/core/time_units.h"
 #include "replication/replica_storage.h"
 
-#define IDLE_TIMEOUT_NS 1000000000ull
+#define IDLE_TIMEOUT_NS NSEC_PER_SEC
 
 _Static_assert((RAFT_HELD_MAX & (RAFT_HELD_MAX - 1)) == 0, "positions run free");
 

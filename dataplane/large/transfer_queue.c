@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "dataplane/large/transfer_queue.h"
 
-#define NS_PER_MS 1000000ull
+#include "replication/core/time_units.h"
 
 void transfer_queue_init(struct transfer_queue *q, struct queue_message *messages)
 {
@@ -23,7 +23,7 @@ _Static_assert(QUEUE_LANES == 1u << (64 - 58), "lane_of");
 
 static uint64_t until_ns(const struct wire_message *m, uint64_t now_ns)
 {
-	return m->patience_ms == 0 ? UINT64_MAX : now_ns + m->patience_ms * NS_PER_MS;
+	return m->patience_ms == 0 ? UINT64_MAX : now_ns + m->patience_ms * NSEC_PER_MSEC;
 }
 
 /* Returns 0 if all slots are in use. */

@@ -15,17 +15,19 @@
 #include "dataplane/log/integrity.h"
 #include "dataplane/log/spilling.h"
 #include "replication/core/slot.h"
+#include "replication/core/time_units.h"
 #include "replication/replica_inspect.h"
 #include "replication/replica_storage.h"
 
-#define SCAN_SLOTS	  256u	     /* store slots scanned per step of the budget */
-#define AHEAD_BYTES	  (64 << 10) /* may be relocated early to fill padding */
-#define LATE_BYTES	  (16 << 10) /* backlog that may wait for padding */
-#define HEADER_PARTS	  3u	     /* state and Raft records, which are written together */
-#define SERVICE_BYTES	  (MEMBERSHIP_ACTIONS_MAX * RECORD_BYTES_MAX)
-#define COUNTS		  16u	      /* checkpoint size updates per segment */
-#define TRANSFER_BYTES	  (64u << 10) /* bound on session bytes received per poll iteration */
-#define TRANSFER_RETRY_NS 1000000u    /* delay before a deferred transfer checks for space again */
+#define SCAN_SLOTS     256u	  /* store slots scanned per step of the budget */
+#define AHEAD_BYTES    (64 << 10) /* may be relocated early to fill padding */
+#define LATE_BYTES     (16 << 10) /* backlog that may wait for padding */
+#define HEADER_PARTS   3u	  /* state and Raft records, which are written together */
+#define SERVICE_BYTES  (MEMBERSHIP_ACTIONS_MAX * RECORD_BYTES_MAX)
+#define COUNTS	       16u	   /* checkpoint size updates per segment */
+#define TRANSFER_BYTES (64u << 10) /* bound on session bytes received per poll iteration */
+/* Delay before a deferred transfer checks for space again. */
+#define TRANSFER_RETRY_NS NSEC_PER_MSEC
 
 static uint32_t service_unit(const struct log *l)
 {

@@ -9,11 +9,12 @@
 #define CAIRN_DATAPLANE_PORT_DISK_YIELD_H
 
 #include "replication/core/base.h"
+#include "replication/core/time_units.h"
 
-#define DISK_YIELD_NS		10000u
-#define DISK_YIELD_SLOW_NS	1000000u
+#define DISK_YIELD_NS		(10 * NSEC_PER_USEC)
+#define DISK_YIELD_SLOW_NS	NSEC_PER_MSEC
 #define DISK_YIELD_PAUSE_FACTOR 4u
-#define DISK_YIELD_PAUSE_MAX_NS 50000000u
+#define DISK_YIELD_PAUSE_MAX_NS (50 * NSEC_PER_MSEC)
 
 /* The initial state is all zeros. */
 struct disk_yield {

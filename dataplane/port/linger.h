@@ -7,13 +7,15 @@
 #define CAIRN_DATAPLANE_PORT_LINGER_H
 
 #include "replication/core/base.h"
+#include "replication/core/time_units.h"
 
-#define LINGER_NS	     50000u
-#define LINGER_GAP_NS	     500000u /* traffic is steady if work recurs within this time */
-#define LINGER_STREAK	     16u     /* for this many consecutive times */
-#define LINGER_SLOW_YIELD_NS 1000000u
+#define LINGER_NS (50 * NSEC_PER_USEC)
+/* Traffic is steady if work recurs within this time. */
+#define LINGER_GAP_NS	     (500 * NSEC_PER_USEC)
+#define LINGER_STREAK	     16u /* for this many consecutive times */
+#define LINGER_SLOW_YIELD_NS NSEC_PER_MSEC
 #define LINGER_PAUSE_FACTOR  50u
-#define LINGER_PAUSE_MAX_NS  1000000000u
+#define LINGER_PAUSE_MAX_NS  NSEC_PER_SEC
 
 /* The initial state is all zeros. */
 struct linger {

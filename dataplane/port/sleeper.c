@@ -5,13 +5,14 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#define NS_PER_S 1000000000u
+#include "replication/core/time_units.h"
+
 /*
  * A thread whose deadline has passed but that repeatedly finds no work is waiting for another
  * thread. It must sleep briefly so that the other thread can have the CPU.
  */
 #define DUE_ROUNDS 64u
-#define DUE_NS	   50000u
+#define DUE_NS	   (50 * NSEC_PER_USEC)
 
 static void add(struct sleeper *s, enum sleeper_end kind, struct netdev *port, int fd)
 {
@@ -165,8 +166,8 @@ static enum sleeper_end sleep_until(struct sleeper *s, uint64_t deadline_ns)
 {
 	uint64_t now_ns = idle_clock_ns();
 	uint64_t left_ns = min_u64(deadline_ns - min_u64(now_ns, deadline_ns), SLEEPER_MAX_NS);
-	struct timespec left = { .tv_sec = (time_t)(left_ns / NS_PER_S),
-				 .tv_nsec = (long)(left_ns % NS_PER_S) };
+	struct timespec left = { .tv_sec = (time_t)(left_ns / NSEC_PER_SEC),
+				 .tv_nsec = (long)(left_ns % NSEC_PER_SEC) };
 	int ready = ppoll(s->fd, s->source_count, &left, NULL);
 
 	s->woken = ready > 0 ? end_of(s) : ready < 0 ? SLEEPER_BELL : SLEEPER_DEADLINE;

@@ -29,9 +29,10 @@
 #include "dataplane/port/idle.h"
 #include "dataplane/port/netdev_dpdk.h"
 #include "dataplane/port/shm_queue.h"
+#include "replication/core/time_units.h"
 
 #define SLEEPER_SOURCES_MAX (NETDEV_PORTS_MAX + NODES_MAX + 5u)
-#define SLEEPER_MAX_NS	    1000000000u /* longest sleep, regardless of the deadline */
+#define SLEEPER_MAX_NS	    NSEC_PER_SEC /* longest sleep, regardless of the deadline */
 
 /* The reason for a wakeup. If several apply, the first in this list is reported. */
 enum sleeper_end {

@@ -9,7 +9,7 @@ static uint32_t probes_due(struct watchdog *w)
 
 	if (w->rejecting_ns > 0)
 		return 1; /* keeps the verdict current when the node has nothing to send */
-	if (w->silent_ns >= WATCHDOG_SILENCE_NS + w->tests * WATCHDOG_RETEST_NS) {
+	if (w->silent_ns >= WATCHDOG_SILENCE_NS + (uint64_t)w->tests * WATCHDOG_RETEST_NS) {
 		w->tests++;
 		w->probes_left = WATCHDOG_TEST_PROBES;
 	}

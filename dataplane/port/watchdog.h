@@ -12,12 +12,13 @@
 #define CAIRN_DATAPLANE_PORT_WATCHDOG_H
 
 #include "replication/core/base.h"
+#include "replication/core/time_units.h"
 
-#define WATCHDOG_SILENCE_NS 1000000000ull  /* without a received frame, until the first test */
-#define WATCHDOG_RETEST_NS  10000000000ull /* between tests while the silence lasts */
-#define WATCHDOG_STALL_NS   2000000000ull  /* of rejections, if the port is silent too */
+#define WATCHDOG_SILENCE_NS NSEC_PER_SEC	/* without a received frame, until the first test */
+#define WATCHDOG_RETEST_NS  (10 * NSEC_PER_SEC) /* between tests while the silence lasts */
+#define WATCHDOG_STALL_NS   (2 * NSEC_PER_SEC)	/* of rejections, if the port is silent too */
 /* The same for a port that still receives, which may merely be paused by flow control. */
-#define WATCHDOG_PAUSE_NS 20000000000ull
+#define WATCHDOG_PAUSE_NS (20 * NSEC_PER_SEC)
 
 /* One test overfills a ring of the default size. A larger ring fills during the following tests. */
 #define WATCHDOG_TEST_PROBES  1152u

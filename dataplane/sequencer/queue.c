@@ -5,10 +5,10 @@
 #include "dataplane/auth/access.h"
 #include "dataplane/auth/guard.h"
 #include "dataplane/shards/flush_guard.h"
+#include "replication/core/time_units.h"
 #include "replication/replica_deny.h"
 #include "replication/replica_storage.h"
 
-#define MS		  1000000ull
 #define STALL_RETRANSMITS 10u
 #define COMMIT_SHARE	  4u /* of the slots that are not shared, for the commits of holds */
 
@@ -249,7 +249,8 @@ static void on_txn(struct sequencer *q, const struct frame_info *info, const str
 	r->message = *m;
 	r->source = info->source;
 	r->arrived_ns = q->base->now_ns;
-	r->expires_ns = r->arrived_ns + (m->patience_ms != 0 ? m->patience_ms : UINT16_MAX) * MS;
+	r->expires_ns =
+		r->arrived_ns + (m->patience_ms != 0 ? m->patience_ms : UINT16_MAX) * NSEC_PER_MSEC;
 	if (!is_large)
 		memcpy(r->data, m->value, m->value_bytes);
 	if (is_large && !large_take_pushed(q->large, h, m->id, &program, r->data))

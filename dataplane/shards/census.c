@@ -2,13 +2,14 @@
 #include "dataplane/shards/census.h"
 
 #include "dataplane/shards/shards.h"
+#include "replication/core/time_units.h"
 #include "replication/core/txn/sequence.h"
 #include "replication/core/undecided.h"
 #include "replication/replica_inspect.h"
 
 #define SLICE_ENTRIES 2048u
-#define SLICE_NS      1000000u	 /* between slices */
-#define PASS_NS	      100000000u /* between passes */
+#define SLICE_NS      NSEC_PER_MSEC	    /* between slices */
+#define PASS_NS	      (100 * NSEC_PER_MSEC) /* between passes */
 
 static bool is_counted(const struct entry *e)
 {

@@ -7,13 +7,13 @@
 #include "dataplane/log/integrity.h"
 #include "dataplane/shards/shards.h"
 #include "replication/core/slot.h"
+#include "replication/core/time_units.h"
 #include "replication/replica.h"
 #include "replication/replica_storage.h"
 
-#define MS 1000000u
 /* Interval between clock records, which bounds how late a key expires after all nodes crash. */
-#define LOG_CLOCKS_MIN_NS 500000000ull
-#define LOG_CLOCKS_MAX_NS 10000000000ull
+#define LOG_CLOCKS_MIN_NS (500 * NSEC_PER_MSEC)
+#define LOG_CLOCKS_MAX_NS (10 * NSEC_PER_SEC)
 
 static void detect_clock_jump(struct shards *s, uint16_t shard)
 {
@@ -22,7 +22,7 @@ static void detect_clock_jump(struct shards *s, uint16_t shard)
 
 	now.wall_offset_ms =
 		(int64_t)replica_wall_ms(s->base->replica[shard], s->base->now_ns, &now.news) -
-		(int64_t)(s->base->now_ns / MS);
+		(int64_t)(s->base->now_ns / NSEC_PER_MSEC);
 	seen->wall_offset_ms = min_i64(seen->wall_offset_ms, now.wall_offset_ms);
 	if (now.news == seen->news && now.wall_offset_ms - seen->wall_offset_ms <= CLOCKS_JUMP_MS)
 		return;
@@ -105,7 +105,7 @@ static void log_clocks(struct shards *s, uint16_t index)
 static void publish_correction(struct shards *s, int64_t offset_ms)
 {
 	int64_t agreed_ms = (int64_t)replica_agreed_ms(s->base->own[0], s->base->now_ns);
-	int64_t own_ms = (int64_t)(s->base->now_ns / MS) + offset_ms;
+	int64_t own_ms = (int64_t)(s->base->now_ns / NSEC_PER_MSEC) + offset_ms;
 
 	s->base->extra.clock_correction_ms = agreed_ms != 0 ? (agreed_ms - own_ms) | 1 : 0;
 }
@@ -121,7 +121,7 @@ void expiry_housekeep(struct shards *s)
 		s->started_ns = s->base->now_ns;
 	/* Read the wall clock first, so that preemption between the reads can only delay expiry. */
 	offset_ms = (int64_t)min_u64(c->wall_ms(c->clock_context), DEADLINE_MS_MAX);
-	offset_ms -= (int64_t)(base_clock_ns(s->base) / MS) + 1;
+	offset_ms -= (int64_t)(base_clock_ns(s->base) / NSEC_PER_MSEC) + 1;
 	for (uint16_t i = 0; i < s->base->shard_count; i++) {
 		struct replica_limits *limits = replica_limits(s->base->own[i]);
 

@@ -10,13 +10,13 @@
 
 #include "dataplane/telemetry/client_space.h"
 #include "replication/core/database.h"
+#include "replication/core/time_units.h"
 #include "replication/replica_inspect.h"
 #include "replication/replica_storage.h"
 
-#define MS	    1000000ull
-#define PARKED_NS   (5 * MS) /* well below the interval at which clients retransmit */
-#define SLICES_MAX  4096u    /* per response, so that its 32-bit totals cannot overflow */
-#define BACKLOG_MAX 2048u    /* a scan walks the store instead of waiting for more entries */
+#define PARKED_NS   (5 * NSEC_PER_MSEC) /* well below the interval at which clients retransmit */
+#define SLICES_MAX  4096u /* per response, so that its 32-bit totals cannot overflow */
+#define BACKLOG_MAX 2048u /* a scan walks the store instead of waiting for more entries */
 
 _Static_assert(SCAN_END == STORE_END, "the store's cursor is the protocol's");
 _Static_assert(SCAN_BY_KEY > STORE_KEYS_MAX, "no slot has that position");
@@ -182,7 +182,7 @@ void shards_scan(struct shards *s, const struct client_addr *from, const struct 
 		 const struct wire_message *m)
 {
 	uint32_t slot = (uint32_t)__builtin_ctz(~s->scans.parked);
-	uint64_t limit_ns = m->patience_ms != 0 ? m->patience_ms * MS / 4 : PARKED_NS;
+	uint64_t limit_ns = m->patience_ms != 0 ? m->patience_ms * NSEC_PER_MSEC / 4 : PARKED_NS;
 	struct scan_request *q = find_parked(&s->scans, h, m->id);
 	struct replica *r = s->base->replica[h->shard];
 	uint32_t place;

@@ -3,6 +3,7 @@
 
 #include "dataplane/shards/sequence_board.h"
 #include "replication/core/hidden_data.h"
+#include "replication/core/time_units.h"
 #include "replication/replica_inspect.h"
 #include "storage/store_hidden.h"
 
@@ -11,10 +12,9 @@
 #define KEYS_PER_WATCHER 16u
 #define RESPONSES_MAX	 32u /* per poll iteration */
 #define SEARCH_MAX	 64u
-#define MS		 1000000ull
-#define PAUSE_NS	 (100 * MS) /* per request */
-#define CYCLE_NS	 (2000 * MS)
-#define UNPAUSED_NS	 (1000 * MS) /* at the end of each cycle */
+#define PAUSE_NS	 (100 * NSEC_PER_MSEC) /* per request */
+#define CYCLE_NS	 (2 * NSEC_PER_SEC)
+#define UNPAUSED_NS	 NSEC_PER_SEC /* at the end of each cycle */
 
 static uint32_t capacity_of(const struct store_config *store)
 {
@@ -264,7 +264,8 @@ static void on_request(struct shards *s, const struct frame_info *info, const st
 		.session = h->session,
 		.request = m->id,
 		.cursor = m->ts.writer == own_writer(s) ? m->ts.version : 0,
-		.due_ns = s->base->now_ns + min_u32(m->patience_ms, CHANGES_HOLD_MS_MAX) * MS,
+		.due_ns = s->base->now_ns +
+			  min_u32(m->patience_ms, CHANGES_HOLD_MS_MAX) * NSEC_PER_MSEC,
 		.from = client_addr_of(&info->source),
 	};
 

@@ -3,14 +3,15 @@
 
 #include "replication/core/expiry/lease_record.h"
 #include "replication/core/hidden.h"
+#include "replication/core/time_units.h"
 #include "replication/core/txn/lock.h"
 
 #define SHARE	 10u
-#define BURST_NS 2000000000ull
+#define BURST_NS (2 * NSEC_PER_SEC)
 
 void write_pause_set(struct write_pause *p, const uint8_t *value, uint64_t now_ns)
 {
-	uint64_t wanted_ns = min_u64(load_u32(value + 4) * 1000ull, CHANGES_PAUSE_MAX_NS);
+	uint64_t wanted_ns = min_u64(load_u32(value + 4) * NSEC_PER_USEC, CHANGES_PAUSE_MAX_NS);
 	uint64_t left_ns = p->end_ns - min_u64(p->end_ns, now_ns);
 	uint32_t id = load_u32(value);
 

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "dataplane/telemetry/sampler.h"
 
+#include "replication/core/time_units.h"
 #include "replication/core/txn/get_many.h"
 
 void sampler_init(struct sampler *s, struct latency_worker *to, struct latency_ops *ops)
@@ -17,7 +18,7 @@ void sampler_init(struct sampler *s, struct latency_worker *to, struct latency_o
 
 static void count(struct sampler *s, uint32_t stage, uint64_t from_ns, uint64_t to_ns)
 {
-	latency_add(&s->to->stage[stage], (to_ns - min_u64(from_ns, to_ns)) / 1000, 1);
+	latency_add(&s->to->stage[stage], (to_ns - min_u64(from_ns, to_ns)) / NSEC_PER_USEC, 1);
 }
 
 /* ---- client requests ------------------------------------------------------------------------- */
@@ -35,7 +36,7 @@ static bool is_read(const struct wire_message *m)
 
 static void count_op(struct sampler *s, const struct sampler_request *r, uint64_t now_ns)
 {
-	latency_add(&s->ops->op[r->op], (now_ns - min_u64(r->began_ns, now_ns)) / 1000, 1);
+	latency_add(&s->ops->op[r->op], (now_ns - min_u64(r->began_ns, now_ns)) / NSEC_PER_USEC, 1);
 }
 
 void sampler_begin_request(struct sampler *s, uint64_t now_ns, uint64_t session,

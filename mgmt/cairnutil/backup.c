@@ -14,6 +14,7 @@
 #include "mgmt/backup/file/crypt.h"
 #include "mgmt/cairnutil/cairnutil.h"
 #include "mgmt/common/error_id.h"
+#include "replication/core/time_units.h"
 
 static void print_key(const struct backup_record *r)
 {
@@ -26,7 +27,7 @@ static void print_key(const struct backup_record *r)
 
 static void print_head(const char *path, const struct backup_head *h)
 {
-	time_t seconds = (time_t)(h->begun_ms / 1000);
+	time_t seconds = (time_t)(h->begun_ms / MSEC_PER_SEC);
 	struct tm tm;
 	char text[32] = "?";
 

@@ -21,6 +21,7 @@
 #include "mgmt/common/escape.h"
 #include "mgmt/common/terminal_text.h"
 #include "mgmt/os/clock.h"
+#include "replication/core/time_units.h"
 
 static void on_note(const char *line)
 {
@@ -144,7 +145,7 @@ int cairnutil_rehearse(const struct cairnutil_options *o)
 /* Print the value to standard output, and any expiry time to standard error. */
 static int print_value(const uint8_t *value, const struct backup_record *r)
 {
-	time_t seconds = (time_t)(r->expires_ms / 1000);
+	time_t seconds = (time_t)(r->expires_ms / MSEC_PER_SEC);
 	struct tm tm;
 	char text[32];
 

@@ -8,6 +8,7 @@
 #include "mgmt/cli/pool.h"
 #include "mgmt/common/backup_schedule.h"
 #include "mgmt/os/waiter.h"
+#include "replication/core/time_units.h"
 
 #define PLAIN_LETTERS  "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789:/._-"
 #define INTERVAL_MAX_S 30u /* for which a command waits */
@@ -16,10 +17,10 @@
 
 const char *backup_promise_interval(uint64_t seconds)
 {
-	if (seconds % 3600 == 0)
-		return pool_text("%" PRIu64 "h", seconds / 3600);
-	return seconds % 60 == 0 ? pool_text("%" PRIu64 "m", seconds / 60)
-				 : pool_text("%" PRIu64 "s", seconds);
+	if (seconds % SEC_PER_HOUR == 0)
+		return pool_text("%" PRIu64 "h", seconds / SEC_PER_HOUR);
+	return seconds % SEC_PER_MIN == 0 ? pool_text("%" PRIu64 "m", seconds / SEC_PER_MIN)
+					  : pool_text("%" PRIu64 "s", seconds);
 }
 
 static const char *quote(const char *word)
@@ -38,8 +39,8 @@ const char *backup_promise_arguments(const json_t *schedule)
 
 	return pool_text("%s --every %s --at %02" PRIu64 ":%02" PRIu64 " --keep %" PRIu64 "%s%s",
 			 quote(ask_text(schedule, "destination", "")),
-			 backup_promise_interval(ask_number(schedule, "every_s")), at_s / 3600,
-			 at_s / 60 % 60, ask_number(schedule, "keep"),
+			 backup_promise_interval(ask_number(schedule, "every_s")),
+			 at_s / SEC_PER_HOUR, at_s / SEC_PER_MIN % 60, ask_number(schedule, "keep"),
 			 continuous_s ? " --continuous " : "",
 			 continuous_s ? backup_promise_interval(continuous_s) : "");
 }
@@ -92,13 +93,14 @@ static uint64_t query(json_t *(*ask)(const void *), const void *nodes, uint64_t 
 void backup_promise_settle_with(json_t *(*ask)(const void *), const void *nodes)
 {
 	uint64_t loss_s, interval_s = query(ask, nodes, &loss_s);
-	const struct waiter waiter = waiter_start((2 * interval_s + UPLOAD_S) * 1000, POLL_MS);
+	const struct waiter waiter =
+		waiter_start((2 * interval_s + UPLOAD_S) * MSEC_PER_SEC, POLL_MS);
 	bool waits = interval_s <= INTERVAL_MAX_S && loss_s <= interval_s + UPLOAD_S;
 
 	if (interval_s != 0 && waits)
 		output_note("waiting until the continuous backup has the latest writes");
 	while (interval_s != 0 && waits && waiter_pause(&waiter) && query(ask, nodes, &loss_s) != 0)
-		if (loss_s < (clock_now_ms() - waiter.started_ms) / 1000)
+		if (loss_s < (clock_now_ms() - waiter.started_ms) / MSEC_PER_SEC)
 			return;
 	if (interval_s != 0)
 		output_note(

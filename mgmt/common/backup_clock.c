@@ -9,6 +9,7 @@
 #include "mgmt/os/clock.h"
 #include "mgmt/os/file.h"
 #include "replication/core/expiry/clocks.h"
+#include "replication/core/time_units.h"
 
 #define PATH_FORMAT "%s.clock"
 #define REREAD_MS   200
@@ -20,7 +21,7 @@ static char followed[PATH_MAX]; /* the file with the offset, or "" */
 
 static int64_t boot_ms(void)
 {
-	return (int64_t)(clock_read_ns(CLOCK_BOOTTIME) / 1000000);
+	return (int64_t)(clock_read_ns(CLOCK_BOOTTIME) / NSEC_PER_MSEC);
 }
 
 uint64_t backup_clock_ms(void)

@@ -3,6 +3,7 @@
 
 #include "mgmt/common/config_keys.h"
 #include "mgmt/common/machine.h"
+#include "replication/core/time_units.h"
 
 #define SHARED_DETECT_US 200000u
 #define SHARED_SLOW_MS	 2000u
@@ -57,9 +58,9 @@ void config_timers_choose(struct config *c, const char *root)
 	/* These outlast the 100 ms period for which the kernel suspends a group over its quota. */
 	lengthen(c, &c->timers_election_us, CONFIG_SHARED_ELECTION_US, UINT64_MAX);
 	lengthen(c, &c->timers_lease_us, CONFIG_SHARED_LEASE_US,
-		 min_u64(c->timers_recover_ms, c->timers_holddown_ms) * 1000);
+		 min_u64(c->timers_recover_ms, c->timers_holddown_ms) * USEC_PER_MSEC);
 	lengthen(c, &c->timers_slow_ms, SHARED_SLOW_MS, UINT64_MAX);
-	lengthen(c, &c->timers_detect_us, SHARED_DETECT_US, c->timers_slow_ms * 1000);
+	lengthen(c, &c->timers_detect_us, SHARED_DETECT_US, c->timers_slow_ms * USEC_PER_MSEC);
 	lengthen(c, &c->timers_slow_floor_us, 50000, UINT64_MAX);
 }
 

@@ -9,6 +9,7 @@
 #include "dataplane/worker.h"
 #include "mgmt/common/streams.h"
 #include "mgmt/common/worker_share.h"
+#include "replication/core/time_units.h"
 
 #define MIB	      (1ull << 20)
 #define WITNESS_KEYS  1024u
@@ -66,9 +67,9 @@ static void add_worker(struct footprint *f, const struct config *c, const struct
 		.board = &board,
 		.confirm = c->cluster_reads == CONFIG_READS_CONFIRMED ? &confirm : NULL,
 		.keys = c->cluster_keys[0] ? &keys : NULL,
-		.retransmit_ns = 1000000,
-		.replay_ns = 1000000,
-		.hello_ns = 1000000,
+		.retransmit_ns = NSEC_PER_MSEC,
+		.replay_ns = NSEC_PER_MSEC,
+		.hello_ns = NSEC_PER_MSEC,
 	};
 
 	footprint_set_tables(&w);

@@ -2,8 +2,8 @@
 #include "mgmt/credentials/key_sync.h"
 
 #include "mgmt/credentials/key_history.h"
+#include "replication/core/time_units.h"
 
-#define MS	  1000000ull
 #define SETTLE_NS (PAXOS_LEASE_NS + 2 * PAXOS_HEARTBEAT_NS)
 
 _Static_assert(sizeof(struct key_use) == 12, "no padding");
@@ -137,7 +137,7 @@ static void on_uses(struct paxos *r, const uint8_t *data, uint32_t bytes)
 		int i;
 
 		memcpy(&use, data + at, sizeof(use));
-		at_ns = s->paxos.now_ns - min_u64(use.age_ms * MS, s->paxos.now_ns - 1);
+		at_ns = s->paxos.now_ns - min_u64(use.age_ms * NSEC_PER_MSEC, s->paxos.now_ns - 1);
 		i = rotating_client(&s->keys, use.principal);
 		if (i >= 0 && at_ns > s->use[i].at_ns)
 			s->use[i] = (struct key_sighting) { at_ns, use.ip };
@@ -148,7 +148,8 @@ static struct key_use use_of(const struct key_sync *s, uint32_t client, struct k
 {
 	return (struct key_use) {
 		.ip = seen.ip,
-		.age_ms = (uint32_t)min_u64((s->paxos.now_ns - seen.at_ns) / MS, UINT32_MAX),
+		.age_ms = (uint32_t)min_u64((s->paxos.now_ns - seen.at_ns) / NSEC_PER_MSEC,
+					    UINT32_MAX),
 		.principal = s->keys.client[client].credential.principal,
 	};
 }

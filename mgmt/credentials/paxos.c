@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "mgmt/credentials/paxos.h"
 
-#define MS	   1000000ull
-#define RESEND_NS  (40 * MS) /* during a round or a transfer */
+#include "replication/core/time_units.h"
+
+#define RESEND_NS  (40 * NSEC_PER_MSEC) /* during a round or a transfer */
 #define SALT_BYTES 16u
 #define SEAL_BYTES (SALT_BYTES + CRYPTO_NONCE_BYTES + CRYPTO_TAG_BYTES)
 #define NODE_BITS  3u /* the low bits of a ballot are its proposer */
@@ -350,7 +351,7 @@ bool paxos_run_round(struct paxos *s, bool proposal)
 	    (s->own.promised > s->own.accepted && s->now_ns - s->changed_ns < PAXOS_QUIET_NS))
 		return false;
 	crypto_generate(&s->generator, &jitter, sizeof(jitter));
-	s->round_ns = s->now_ns + jitter % 200 * MS;
+	s->round_ns = s->now_ns + jitter % 200 * NSEC_PER_MSEC;
 	s->ballot = paxos_next_ballot(s);
 	promise(s, s->ballot);
 	return false;

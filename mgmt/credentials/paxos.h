@@ -10,11 +10,12 @@
 #define CAIRN_MGMT_CREDENTIALS_PAXOS_H
 
 #include "dataplane/base/key_board.h"
+#include "replication/core/time_units.h"
 
 #define PAXOS_CHUNK_BYTES  768u
-#define PAXOS_HEARTBEAT_NS 250000000ull
-#define PAXOS_QUIET_NS	   1000000000ull /* after this, a round or a silent peer is given up on */
-#define PAXOS_LEASE_NS	   3000000000ull /* how long a majority's confirmation is valid */
+#define PAXOS_HEARTBEAT_NS (250 * NSEC_PER_MSEC)
+#define PAXOS_QUIET_NS	   NSEC_PER_SEC /* after this, a round or a silent peer is given up on */
+#define PAXOS_LEASE_NS	   (3 * NSEC_PER_SEC) /* how long a majority's confirmation is valid */
 
 /* The cluster as the view service sees it. All fields but `fingerprint` are bitmaps of nodes. */
 struct key_cluster {

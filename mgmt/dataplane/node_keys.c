@@ -21,14 +21,16 @@
 #include "mgmt/credentials/key_sync.h"
 #include "mgmt/dataplane/node_priv.h"
 #include "mgmt/dataplane/node_shared.h"
+#include "replication/core/time_units.h"
 
-#define ALIVE_NS    1000000000ull  /* a peer that was heard this recently is running */
-#define RETRY_NS    1000000000ull  /* after a failure to read or write a file */
-#define OUTDATED_NS 5000000000ull  /* before the node reports that it refuses clients */
-#define LOG_NS	    60000000000ull /* between messages about one kind of rejection */
+#define ALIVE_NS    NSEC_PER_SEC	/* a peer that was heard this recently is running */
+#define RETRY_NS    NSEC_PER_SEC	/* after a failure to read or write a file */
+#define OUTDATED_NS (5 * NSEC_PER_SEC)	/* before the node reports that it refuses clients */
+#define LOG_NS	    (60 * NSEC_PER_SEC) /* between messages about one kind of rejection */
 
 #define TAKEOVER_NS PAXOS_HEARTBEAT_NS /* without a step, before the lease thread takes one */
-#define STANDIN_NS  3000000ull /* between its steps, because a mailbox holds only one message */
+/* Time between the lease thread's steps, because a mailbox holds only one message. */
+#define STANDIN_NS (3 * NSEC_PER_MSEC)
 
 /* A file operation that is repeated until it succeeds. */
 struct attempt {
@@ -387,8 +389,8 @@ static void *lease_thread(void *argument)
 		}
 		clock_gettime(CLOCK_MONOTONIC, &end);
 		end.tv_nsec += (long)pause_ns;
-		end.tv_sec += end.tv_nsec / 1000000000;
-		end.tv_nsec %= 1000000000;
+		end.tv_sec += end.tv_nsec / NSEC_PER_SEC;
+		end.tv_nsec %= NSEC_PER_SEC;
 		(void)pthread_cond_clockwait(&k->stopping, &k->mutex, CLOCK_MONOTONIC, &end);
 	}
 	pthread_mutex_unlock(&k->mutex);

@@ -12,9 +12,10 @@
 #include "mgmt/common/pages.h"
 #include "mgmt/dataplane/node_priv.h"
 #include "mgmt/dataplane/port_suspension.h"
+#include "replication/core/time_units.h"
 
-#define RETRY_NS  20000000
-#define FAILED_NS 1000000000u /* shorter interruptions of a link are not reported */
+#define RETRY_NS  (20 * NSEC_PER_MSEC)
+#define FAILED_NS NSEC_PER_SEC /* shorter interruptions of a link are not reported */
 
 /* The configured devices that exist at startup. */
 struct devices {
@@ -132,7 +133,8 @@ static void attach(struct node *node, struct netdev *dev, const struct config_pe
 	/* Traffic must move to the main port well before the peer is presumed dead. */
 	struct cable_config cable = { .ip = node->config->net_address.ip,
 				      .peer_ip = peer->ip,
-				      .timeout_ns = node->config->timers_detect_us * 1000u / 3 };
+				      .timeout_ns =
+					      node->config->timers_detect_us * NSEC_PER_USEC / 3 };
 
 	netdev_dpdk_attach(node->worker[0].net, dev, &cable);
 }

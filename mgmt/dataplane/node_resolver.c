@@ -18,6 +18,7 @@
 #include "dataplane/client/handle/shm_link.h"
 #include "mgmt/common/ctl_proto.h"
 #include "mgmt/dataplane/node_priv.h"
+#include "replication/core/time_units.h"
 
 #define OPS_MAX	      128u /* for transactions */
 #define LEASE_OPS_MAX 64u
@@ -27,8 +28,8 @@
 #define BUSY_POLL_MS  1
 #define WATCH_POLL_MS 10 /* while the node holds the expirer's polls */
 #define RETRY_MS      100
-#define RETRANSMIT_NS 20000000ull
-#define TIMEOUT_NS    5000000000ull
+#define RETRANSMIT_NS (20 * NSEC_PER_MSEC)
+#define TIMEOUT_NS    (5 * NSEC_PER_SEC)
 
 struct node_resolver {
 	struct node *node;
@@ -213,7 +214,7 @@ static int sleep_ms(const struct node_resolver *r, bool sent)
 	due_ns = client_core_rest(r->core, now_ns);
 	if (due_ns == UINT64_MAX)
 		return -1;
-	return (int)(min_u64(due_ns - min_u64(due_ns, now_ns), TIMEOUT_NS) / 1000000 + 1);
+	return (int)(min_u64(due_ns - min_u64(due_ns, now_ns), TIMEOUT_NS) / NSEC_PER_MSEC + 1);
 }
 
 static void *resolver_thread(void *argument)

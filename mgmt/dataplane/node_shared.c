@@ -8,9 +8,10 @@
 #include "mgmt/common/log.h"
 #include "mgmt/dataplane/node_priv.h"
 #include "mgmt/os/clock.h"
+#include "replication/core/time_units.h"
 
-#define PROPOSAL_NS 2000000000ull
-#define RETRY_NS    1000000000ull
+#define PROPOSAL_NS (2 * NSEC_PER_SEC)
+#define RETRY_NS    NSEC_PER_SEC
 
 static bool set_text(struct paxos *paxos, const char *text, uint32_t bytes)
 {

@@ -20,6 +20,7 @@
 #include "mgmt/common/log.h"
 #include "mgmt/dataplane/node_priv.h"
 #include "mgmt/os/file.h"
+#include "replication/core/time_units.h"
 
 #define GRANT_US_MAX 60000000u /* the limit of lease_us and election_us */
 #define MARGIN_SHARE 64u       /* covers the clock drift that a grant allows for */
@@ -64,7 +65,7 @@ int node_timers_settle(const struct node *node)
 	uint64_t wait_us =
 		max_u64(before.lease_us > c->timers_lease_us ? before.lease_us : 0,
 			before.election_us > c->timers_election_us ? before.election_us : 0);
-	uint64_t end_ns = node->locked_ns + (wait_us + wait_us / MARGIN_SHARE) * 1000;
+	uint64_t end_ns = node->locked_ns + (wait_us + wait_us / MARGIN_SHARE) * NSEC_PER_USEC;
 
 	log_event(LOG_LEVEL_INFO, "timers",
 		  "source=%s election_us=%" PRIu64 " lease_us=%" PRIu64 " detect_us=%" PRIu64
@@ -74,7 +75,7 @@ int node_timers_settle(const struct node *node)
 	while (idle_clock_ns() < end_ns) {
 		if (node->should_stop())
 			return -EINTR;
-		nanosleep(&(struct timespec) { .tv_nsec = 1000000 }, NULL);
+		nanosleep(&(struct timespec) { .tv_nsec = NSEC_PER_MSEC }, NULL);
 	}
 	write_grants(path, c);
 	return 0;

@@ -6,9 +6,9 @@
 #include <unistd.h>
 
 #include "mgmt/os/file.h"
+#include "replication/core/time_units.h"
 
 #define FILE_NAME "dataplane.backoff"
-#define SECOND_NS 1000000000ull
 
 enum port_condition port_restart_condition(const char *device,
 					   const struct port_stats stats[PORT_STATS_MAX])
@@ -51,7 +51,7 @@ bool port_restart_due(struct port_restart *r, enum port_condition condition, uin
 	if (condition == PORT_CONDITION_CABLES_ONLY)
 		return false;
 	r->had_link |= !down;
-	elapsed_s = (now_ns - r->since_ns) / SECOND_NS;
+	elapsed_s = (now_ns - r->since_ns) / NSEC_PER_SEC;
 	if (condition == PORT_CONDITION_GOOD) {
 		if (r->delay_s != 0 && elapsed_s >= PORT_RESTART_STABLE_S) {
 			r->delay_s = 0;

@@ -17,6 +17,7 @@
 #include "mgmt/common/deletion_event.h"
 #include "mgmt/common/error_id.h"
 #include "mgmt/os/clock.h"
+#include "replication/core/time_units.h"
 
 #define LOCAL_MS 1000u
 #define SSH_MS	 4000u
@@ -104,11 +105,11 @@ void kv_event_record(const struct ctl_call *call, const struct cairn *client, co
 	uint64_t before_ms = clock_unix_ms() - 1;
 
 	strftime(text, sizeof(text), "%FT%T",
-		 gmtime_r(&(time_t) { (time_t)(before_ms / 1000) }, &utc));
+		 gmtime_r(&(time_t) { (time_t)(before_ms / MSEC_PER_SEC) }, &utc));
 	output_note(
 		"warning: cairnctl events will not list this deletion, because no cairnd has "
 		"recorded it; it starts at %s.%03uZ by this machine's clock",
-		text, (unsigned)(before_ms % 1000));
+		text, (unsigned)(before_ms % MSEC_PER_SEC));
 }
 
 int kv_event_serve(const struct ctl_call *call)

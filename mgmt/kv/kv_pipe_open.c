@@ -9,9 +9,10 @@
 #include "mgmt/common/error_id.h"
 #include "mgmt/formats/kv_text.h"
 #include "mgmt/kv/kv_pipe.h"
+#include "replication/core/time_units.h"
 
 #define NAMED_MAX      10u
-#define PATIENCE_RANGE ((struct ctl_range) { 1000000, 86400000000000ull })
+#define PATIENCE_RANGE ((struct ctl_range) { NSEC_PER_MSEC, SEC_PER_DAY * NSEC_PER_SEC })
 
 int kv_pipe_options(struct kv_pipe *pipe, const struct ctl_call *call)
 {
@@ -44,7 +45,7 @@ void kv_pipe_tell_stop(const struct kv_pipe *pipe, const struct kv_source *sourc
 {
 	if (pipe->gave_up_ns)
 		output_note("no progress for %" PRIu64 " s; stopped at line %" PRIu64,
-			    pipe->gave_up_ns / 1000000000, source->reader.lines);
+			    pipe->gave_up_ns / NSEC_PER_SEC, source->reader.lines);
 }
 
 const char *kv_fix(enum cairn_status status, const char *otherwise)

@@ -8,10 +8,11 @@
 #include "mgmt/kv/kv_record.h"
 #include "mgmt/os/clock.h"
 #include "replication/core/base.h"
+#include "replication/core/time_units.h"
 
 #define RETRY_MS 20u
 /* Cap per attempt; longer means that the process was suspended. */
-#define ATTEMPT_NS 60000000000ull
+#define ATTEMPT_NS (60 * NSEC_PER_SEC)
 
 struct retry {
 	uint64_t left_ns;
@@ -39,7 +40,7 @@ static bool should_retry(struct retry *p, enum cairn_status status)
 	p->attempt_ns = now_ns;
 	if (!p->warned)
 		output_note("no node is serving; waiting up to %" PRIu64 " s",
-			    p->left_ns / 1000000000);
+			    p->left_ns / NSEC_PER_SEC);
 	p->warned = true;
 	clock_sleep_ms(RETRY_MS);
 	return true;

@@ -5,8 +5,7 @@
 
 #include "mgmt/common/backup_clock.h"
 #include "mgmt/common/error_id.h"
-
-#define NS_PER_S 1000000000ull
+#include "replication/core/time_units.h"
 
 /* The time zone is mandatory, because the nodes may be in a different one from this machine. */
 static bool parse_date(const char *text, uint64_t *ret_ns)
@@ -18,9 +17,9 @@ static bool parse_date(const char *text, uint64_t *ret_ns)
 	time_t seconds = timegm(&tm) - east;
 
 	if (!end || *end || tm.tm_mday != day || seconds < 0 ||
-	    (uint64_t)seconds > CAIRN_TIME_MAX / NS_PER_S)
+	    (uint64_t)seconds > CAIRN_TIME_MAX / NSEC_PER_SEC)
 		return false;
-	*ret_ns = (uint64_t)seconds * NS_PER_S;
+	*ret_ns = (uint64_t)seconds * NSEC_PER_SEC;
 	return true;
 }
 

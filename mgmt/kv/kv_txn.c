@@ -11,9 +11,9 @@
 #include "mgmt/kv/kv_print.h"
 #include "mgmt/kv/lease/kv_lease.h"
 #include "mgmt/kv/txn_script.h"
+#include "replication/core/time_units.h"
 
 #define INPUT_BYTES_MAX (32u << 20) /* leaves space for escapes, and for both branches */
-#define NS_PER_MS	1000000
 
 /* `text` has INPUT_BYTES_MAX + 1 bytes. */
 static int read_script(const char *path, char *text, struct txn_script *script)
@@ -52,7 +52,7 @@ static json_t *item_json(const struct cairn_txn_op *op, const struct cairn_item 
 	if (op->kind == CAIRN_TXN_GET && item->status == CAIRN_OK)
 		json_object_set_new(o, "value", kv_text(item->value.data, item->value.bytes));
 	if (op->kind == CAIRN_TXN_GET && item->number != 0)
-		json_object_set_new(o, "ttl_ms", json_integer(item->number / NS_PER_MS));
+		json_object_set_new(o, "ttl_ms", json_integer(item->number / NSEC_PER_MSEC));
 	if (op->kind == CAIRN_TXN_INCR)
 		json_object_set_new(o, "number", json_sprintf("%" PRId64, item->number));
 	return o;

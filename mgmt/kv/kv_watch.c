@@ -5,9 +5,9 @@
 #include "mgmt/kv/kv.h"
 #include "mgmt/kv/kv_print.h"
 #include "mgmt/kv/seen_values.h"
+#include "replication/core/time_units.h"
 
-#define NS_PER_MS 1000000u
-#define IDLE_NS	  250000000u /* between checks for a closed pipe */
+#define IDLE_NS (250 * NSEC_PER_MSEC) /* between checks for a closed pipe */
 
 struct printer {
 	bool json;
@@ -36,7 +36,8 @@ static void print_json(const struct cairn_event *e)
 				    json_string(cairn_version_print(e->version, version)));
 	}
 	if (e->ttl_ns != 0)
-		json_object_set_new(o, "ttl_ms", json_integer((json_int_t)(e->ttl_ns / NS_PER_MS)));
+		json_object_set_new(o, "ttl_ms",
+				    json_integer((json_int_t)(e->ttl_ns / NSEC_PER_MSEC)));
 	kv_print_json(o);
 }
 

@@ -6,6 +6,7 @@
 
 #include "mgmt/common/error_id.h"
 #include "mgmt/credentials/key_file.h"
+#include "replication/core/time_units.h"
 
 int lab_keys_create(const struct ctl_call *call, const struct lab *lab)
 {
@@ -46,8 +47,9 @@ const char *lab_keys_credential(const struct lab *lab, char out[LAB_PATH_BYTES])
 		int64_t ms;
 
 		snprintf(path, sizeof(path), "%s/node%u/" CTL_FILE_CREDENTIAL, lab->run, i);
-		ms = stat(path, &st) == 0 ? st.st_mtim.tv_sec * 1000 + st.st_mtim.tv_nsec / 1000000
-					  : 0;
+		ms = stat(path, &st) == 0
+			     ? st.st_mtim.tv_sec * MSEC_PER_SEC + st.st_mtim.tv_nsec / NSEC_PER_MSEC
+			     : 0;
 		if (ms > newest_ms) {
 			newest_ms = ms;
 			memcpy(out, path, sizeof(path));

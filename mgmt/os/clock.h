@@ -7,6 +7,8 @@
 #include <sys/types.h>
 #include <time.h>
 
+#include "replication/core/time_units.h"
+
 /* Returns 0 if the clock cannot be read, or shows a time before its epoch. */
 static inline uint64_t clock_read_ns(clockid_t clock)
 {
@@ -14,7 +16,7 @@ static inline uint64_t clock_read_ns(clockid_t clock)
 
 	if (clock_gettime(clock, &t) < 0 || t.tv_sec < 0)
 		return 0;
-	return (uint64_t)t.tv_sec * 1000000000u + (uint64_t)t.tv_nsec;
+	return (uint64_t)t.tv_sec * NSEC_PER_SEC + (uint64_t)t.tv_nsec;
 }
 
 /* Monotonic time, which stops while the machine is suspended. */
@@ -25,7 +27,7 @@ static inline uint64_t clock_now_ns(void)
 
 static inline uint64_t clock_now_ms(void)
 {
-	return clock_now_ns() / 1000000;
+	return clock_now_ns() / NSEC_PER_MSEC;
 }
 
 /* Wall-clock time since 1970, which can jump in either direction. */
@@ -36,14 +38,14 @@ static inline uint64_t clock_unix_ns(void)
 
 static inline uint64_t clock_unix_ms(void)
 {
-	return clock_unix_ns() / 1000000;
+	return clock_unix_ns() / NSEC_PER_MSEC;
 }
 
 /* Sleeps once, or until a signal is handled. A loop that polls uses waiter.h instead. */
 static inline void clock_sleep_ms(uint64_t ms)
 {
-	struct timespec t = { .tv_sec = (time_t)(ms / 1000),
-			      .tv_nsec = (long)(ms % 1000) * 1000000 };
+	struct timespec t = { .tv_sec = (time_t)(ms / MSEC_PER_SEC),
+			      .tv_nsec = (long)(ms % MSEC_PER_SEC) * NSEC_PER_MSEC };
 
 	nanosleep(&t, NULL);
 }

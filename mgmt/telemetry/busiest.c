@@ -6,12 +6,13 @@
 
 #include "mgmt/telemetry/display.h"
 #include "replication/core/crc.h"
+#include "replication/core/time_units.h"
 #include "replication/core/txn/get_many.h"
 
 #define WAYS		  8u /* associativity of the hash tables */
 #define TALLY_SETS	  1024u
 #define OPEN_SETS	  8192u
-#define REQUEST_EXPIRY_NS 3000000000ull /* a client that is still waiting retries sooner */
+#define REQUEST_EXPIRY_NS (3 * NSEC_PER_SEC) /* a client that is still waiting retries sooner */
 
 /*
  * Counters for one client or key. When a set is full, each miss reduces the weight of its lightest
@@ -164,8 +165,9 @@ static void update_oldest(struct busiest *b, uint64_t now_ns)
 		}
 		client = client_tally(b, o->address, 1);
 		if (client)
-			client->oldest_us = max_u64(client->oldest_us,
-						    (now_ns - min_u64(o->first_ns, now_ns)) / 1000);
+			client->oldest_us =
+				max_u64(client->oldest_us,
+					(now_ns - min_u64(o->first_ns, now_ns)) / NSEC_PER_USEC);
 	}
 }
 

@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "dataplane/telemetry/stats.h"
+#include "replication/core/time_units.h"
 
 #define AVERAGE_SAMPLES 8   /* the rate follows the client load, so recent samples count most */
 #define SECONDS_MAX	120 /* longer times are shown in minutes */
@@ -34,7 +35,7 @@ struct catch_up_summary catch_up_measure(struct catch_up *c, const struct stats_
 	if (done < 0)
 		return s;
 	if (c->at_ns != 0 && now_ns > c->at_ns) {
-		double rate = (done - c->done) * 1e9 / (double)(now_ns - c->at_ns);
+		double rate = (done - c->done) * NSEC_PER_SEC / (double)(now_ns - c->at_ns);
 
 		c->per_second += (rate - c->per_second) / (c->per_second > 0 ? AVERAGE_SAMPLES : 1);
 	}

@@ -6,6 +6,7 @@
 #include "dataplane/telemetry/latency.h"
 #include "mgmt/telemetry/display.h"
 #include "replication/core/crc.h"
+#include "replication/core/time_units.h"
 #include "replication/core/wire/list.h"
 #include "replication/replica_inspect.h"
 
@@ -101,7 +102,8 @@ static void trim(struct longest *l)
 
 static uint32_t age_us(const struct spans *s, const struct open_span *e)
 {
-	return (uint32_t)min_u64((s->at_ns - min_u64(e->began_ns, s->at_ns)) / 1000, INT32_MAX);
+	return (uint32_t)min_u64((s->at_ns - min_u64(e->began_ns, s->at_ns)) / NSEC_PER_USEC,
+				 INT32_MAX);
 }
 
 /* Free the slot, keeping the span if it is among the longest. An incomplete span ends now. */
@@ -448,7 +450,7 @@ static json_t *request_json(const struct open_span *e, uint64_t unix_ns)
 					    latency_op_name(latency_op_of((enum wire_type)e->type)),
 					    "key", display_key(e->key, e->key_bytes), "program",
 					    display_address(e->ip, e->port), "unix_us",
-					    (json_int_t)(unix_ns / 1000), "status",
+					    (json_int_t)(unix_ns / NSEC_PER_USEC), "status",
 					    e->done ? status_name((enum status)e->status) : NULL));
 	return o;
 }

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "mgmt/telemetry/summary.h"
 
+#include "replication/core/time_units.h"
+
 static uint32_t narrow(uint64_t n)
 {
 	return (uint32_t)min_u64(n, UINT32_MAX);
@@ -38,14 +40,14 @@ static uint32_t percentile_us(const struct latency *l, uint32_t percent)
 void summary_measure(struct summary *s, const struct summary_sums *before,
 		     const struct summary_sums *now)
 {
-	uint64_t ms = max_u64(grown(before->at_ns, now->at_ns) / 1000000, 1);
+	uint64_t ms = max_u64(grown(before->at_ns, now->at_ns) / NSEC_PER_MSEC, 1);
 	uint64_t waited_us = grown(before->waited_us, now->waited_us);
 	struct latency reads = { 0 }, writes = { 0 };
 
 	for (uint32_t op = 0; op < LATENCY_OPS; op++)
 		gather(op < LATENCY_PUT ? &reads : &writes, &before->op[op], &now->op[op]);
-	s->reads_s = narrow((grown(before->reads, now->reads) * 1000 + ms / 2) / ms);
-	s->writes_s = narrow((grown(before->writes, now->writes) * 1000 + ms / 2) / ms);
+	s->reads_s = narrow((grown(before->reads, now->reads) * MSEC_PER_SEC + ms / 2) / ms);
+	s->writes_s = narrow((grown(before->writes, now->writes) * MSEC_PER_SEC + ms / 2) / ms);
 	s->read_p50_us = percentile_us(&reads, 50);
 	s->read_p99_us = percentile_us(&reads, 99);
 	s->write_p50_us = percentile_us(&writes, 50);

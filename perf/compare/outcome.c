@@ -8,6 +8,7 @@
 #include <time.h>
 
 #include "mgmt/os/clock.h"
+#include "replication/core/time_units.h"
 
 uint64_t outcome_clock_ns(void)
 {
@@ -25,8 +26,9 @@ void outcome_print_figures(const struct histogram *latency, uint64_t begin_ns, u
 	printf("{\"requests\": %" PRIu64
 	       ", \"p50_us\": %.2f, \"p99_us\": %.2f, \"begin_ns\": %" PRIu64
 	       ", \"end_ns\": %" PRIu64 ", \"figures\": {%s}}\n",
-	       latency->count, (double)histogram_percentile(latency, 50) / 1e3,
-	       (double)histogram_percentile(latency, 99) / 1e3, begin_ns, end_ns, figures);
+	       latency->count, (double)histogram_percentile(latency, 50) / NSEC_PER_USEC,
+	       (double)histogram_percentile(latency, 99) / NSEC_PER_USEC, begin_ns, end_ns,
+	       figures);
 	fflush(stdout);
 }
 

@@ -25,12 +25,13 @@
 #include <unistd.h>
 
 #include "perf/compare/outcome.h"
+#include "replication/core/time_units.h"
 
 #define SERVERS	      3u
 #define IN_FLIGHT_MAX 1024u
 #define FILES_MAX     64
 #define TICK_MS	      50u
-#define SETTLE_NS     1000000000u /* for the followers to catch up after the election */
+#define SETTLE_NS     NSEC_PER_SEC /* for the followers to catch up after the election */
 
 struct proposal {
 	struct raft_apply apply; /* must be first: the callback receives its address */
@@ -121,8 +122,8 @@ static void on_tick(uv_timer_t *timer)
 	}
 	if (now_ns - server.leader_ns < SETTLE_NS)
 		return;
-	server.begin_ns = now_ns + (uint64_t)(server.warmup * 1e9);
-	server.end_ns = server.begin_ns + (uint64_t)(server.secs * 1e9);
+	server.begin_ns = now_ns + (uint64_t)(server.warmup * NSEC_PER_SEC);
+	server.end_ns = server.begin_ns + (uint64_t)(server.secs * NSEC_PER_SEC);
 	for (uint32_t i = 0; i < server.in_flight; i++)
 		propose(&server.proposals[i]);
 }

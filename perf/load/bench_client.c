@@ -14,6 +14,7 @@
 #include "perf/cli/bench_options.h"
 #include "perf/load/histogram.h"
 #include "perf/load/target.h"
+#include "replication/core/time_units.h"
 
 #define IN_FLIGHT_MAX	  4096u
 #define PRELOAD_IN_FLIGHT 64u
@@ -284,8 +285,10 @@ static struct spent spent_now(const struct cairn *c)
 		s.received = strcmp(name, "datagrams_received") == 0 ? value : s.received;
 	}
 	getrusage(RUSAGE_SELF, &usage);
-	s.user_us = (uint64_t)usage.ru_utime.tv_sec * 1000000 + (uint64_t)usage.ru_utime.tv_usec;
-	s.system_us = (uint64_t)usage.ru_stime.tv_sec * 1000000 + (uint64_t)usage.ru_stime.tv_usec;
+	s.user_us =
+		(uint64_t)usage.ru_utime.tv_sec * USEC_PER_SEC + (uint64_t)usage.ru_utime.tv_usec;
+	s.system_us =
+		(uint64_t)usage.ru_stime.tv_sec * USEC_PER_SEC + (uint64_t)usage.ru_stime.tv_usec;
 	s.switches = (uint64_t)usage.ru_nvcsw;
 	return s;
 }
@@ -296,13 +299,13 @@ static void print(const struct run *r, const struct spent *a, const struct spent
 	double requests = (double)r->ended;
 	double user = (double)(b->user_us - a->user_us) / requests;
 	double system = (double)(b->system_us - a->system_us) / requests;
-	double rate = requests * 1e9 / (double)(b->ns - a->ns);
+	double rate = requests * NSEC_PER_SEC / (double)(b->ns - a->ns);
 	double sent = (double)(b->sent - a->sent) / requests;
 	double received = (double)(b->received - a->received) / requests;
 	double shared = (double)(b->shared - a->shared) / requests;
 	double waits = (double)(b->switches - a->switches) / requests;
-	double p50 = (double)histogram_percentile(&r->latency, 50) / 1e3;
-	double p99 = (double)histogram_percentile(&r->latency, 99) / 1e3;
+	double p50 = (double)histogram_percentile(&r->latency, 50) / NSEC_PER_USEC;
+	double p99 = (double)histogram_percentile(&r->latency, 99) / NSEC_PER_USEC;
 	const char *op = s->kind == CAIRN_PUT ? "put" : "get";
 
 	if (s->json) {

@@ -8,6 +8,7 @@
 #include "perf/cli/cairn_bench.h"
 #include "perf/load/run_context.h"
 #include "perf/results/result_file.h"
+#include "replication/core/time_units.h"
 
 #define CLIENT_CPU_LIMIT 0.9 /* above this, the load generator may be the bottleneck */
 
@@ -20,7 +21,7 @@ struct sweep {
 
 static double clock_secs(clockid_t clock)
 {
-	return (double)clock_read_ns(clock) / 1e9;
+	return (double)clock_read_ns(clock) / NSEC_PER_SEC;
 }
 
 static void start_result(struct sweep *w)
@@ -45,9 +46,9 @@ static void print_step(double rate, const struct load_result *r, const char *sat
 {
 	printf("%10.0f %10.0f %10.1f %10.1f %10.1f %8" PRIu64 "  %s\n", rate,
 	       r->secs > 0 ? (double)r->completed / r->secs : 0,
-	       (double)histogram_percentile(&r->all, 50) / 1e3,
-	       (double)histogram_percentile(&r->all, 99) / 1e3,
-	       (double)histogram_percentile(&r->all, 99.9) / 1e3, report_failed(r),
+	       (double)histogram_percentile(&r->all, 50) / NSEC_PER_USEC,
+	       (double)histogram_percentile(&r->all, 99) / NSEC_PER_USEC,
+	       (double)histogram_percentile(&r->all, 99.9) / NSEC_PER_USEC, report_failed(r),
 	       saturation ? saturation : "-");
 }
 
@@ -69,7 +70,8 @@ static void record_step(struct sweep *w, const struct report *report, double cli
 	struct sweep_step counts = { .due = r->all.count + report_failed(r),
 				     .failed = report_failed(r),
 				     .completed = r->completed,
-				     .p99_ms = (double)histogram_percentile(&r->all, 99) / 1e6 };
+				     .p99_ms = (double)histogram_percentile(&r->all, 99) /
+					       NSEC_PER_MSEC };
 	const char *saturation = sweep_plan_saturation(&counts, s->max_p99_ms);
 	json_t *step = report_json(report);
 

@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "dataplane/telemetry/buckets.h"
+#include "replication/core/time_units.h"
 
 #define BAR "########################################"
 
@@ -49,8 +50,8 @@ json_t *distribution_json(const struct histogram *h)
 
 	for (size_t i = 0; i < count; i++)
 		json_array_append_new(array, json_pack("{s:f, s:I}", "le_us",
-						       (double)buckets[i].limit_ns / 1e3, "count",
-						       (json_int_t)buckets[i].count));
+						       (double)buckets[i].limit_ns / NSEC_PER_USEC,
+						       "count", (json_int_t)buckets[i].count));
 	return array;
 }
 
@@ -69,9 +70,9 @@ void distribution_print(const struct histogram *h)
 		int width = (int)((buckets[i].count * strlen(BAR) + largest - 1) / largest);
 
 		seen += buckets[i].count;
-		printf("%10" PRIu64 " %10" PRIu64 " %10.3f%%%s%.*s\n", buckets[i].limit_ns / 1000,
-		       buckets[i].count, 100 * (double)seen / (double)h->count, width ? "  " : "",
-		       width, BAR);
+		printf("%10" PRIu64 " %10" PRIu64 " %10.3f%%%s%.*s\n",
+		       buckets[i].limit_ns / NSEC_PER_USEC, buckets[i].count,
+		       100 * (double)seen / (double)h->count, width ? "  " : "", width, BAR);
 	}
 	putchar('\n');
 }

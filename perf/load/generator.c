@@ -5,11 +5,12 @@
 #include <time.h>
 
 #include "replication/core/splitmix.h"
+#include "replication/core/time_units.h"
 
 #define PREPARE_IN_FLIGHT     64u
 #define PREPARE_IN_FLIGHT_MAX 512u
-#define BACKLOG_NS	      5000000000ull
-#define REST_MAX_NS	      100000000u /* bounds the reaction to config.stop */
+#define BACKLOG_NS	      (5 * NSEC_PER_SEC)
+#define REST_MAX_NS	      (100 * NSEC_PER_MSEC) /* bounds the reaction to config.stop */
 
 /* Travels with an operation as its 64-bit tag. */
 union tag {
@@ -307,7 +308,7 @@ static void submit_due(struct generator *g, uint64_t now_ns)
 			g->result.unsent += g->next_ns >= (double)g->measure_ns;
 		else if (open >= LOAD_OPS_OPEN || !submit_drawn(g, (uint64_t)g->next_ns, now_ns))
 			return;
-		g->next_ns += random_exponential(g, 1e9 / g->config.rate);
+		g->next_ns += random_exponential(g, NSEC_PER_SEC / g->config.rate);
 	}
 }
 
@@ -404,7 +405,7 @@ void generator_run(struct generator *g)
 
 	g->next_ns = (double)now_ns;
 	if (g->config.rate > 0) /* otherwise every thread would add one request to the rate */
-		g->next_ns += random_exponential(g, 1e9 / g->config.rate);
+		g->next_ns += random_exponential(g, NSEC_PER_SEC / g->config.rate);
 	while (now_ns < g->end_ns || cairn_open(g->cairn) > 0 || backlog(g, now_ns)) {
 		step(g, now_ns);
 		now_ns = idle_clock_ns();
@@ -412,7 +413,8 @@ void generator_run(struct generator *g)
 			g->end_ns = min_u64(g->end_ns, now_ns);
 	}
 	if (g->config.rate > 0 && g->next_ns < (double)g->end_ns)
-		r->unsent += (uint64_t)(((double)g->end_ns - g->next_ns) * g->config.rate / 1e9);
+		r->unsent += (uint64_t)(((double)g->end_ns - g->next_ns) * g->config.rate /
+					NSEC_PER_SEC);
 	r->end_ns = g->end_ns;
 	r->retransmits = counter(g, "retransmits") - retransmits;
 	r->refused = counter(g, "pauses") - refused;

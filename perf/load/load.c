@@ -9,9 +9,10 @@
 
 #include "perf/cli/cairn_bench.h"
 #include "perf/load/generator.h"
+#include "replication/core/time_units.h"
 
 #define PREPARE_PASSES 5u
-#define PROBE_NS       1000000000u
+#define PROBE_NS       NSEC_PER_SEC
 
 /* The calling thread runs the first generator, whose slice is the whole history between runs. */
 struct load {
@@ -271,7 +272,7 @@ void load_run(struct load *l, double warmup, double secs, struct load_result *re
 {
 	uint64_t used = l->generator->record_next;
 	uint64_t slice = (l->config.records_max - used) / l->config.threads;
-	uint64_t measure_ns = idle_clock_ns() + (uint64_t)(warmup * 1e9);
+	uint64_t measure_ns = idle_clock_ns() + (uint64_t)(warmup * NSEC_PER_SEC);
 
 	for (uint32_t i = 0; i < l->config.threads; i++) {
 		struct generator *g = &l->generator[i];
@@ -279,7 +280,7 @@ void load_run(struct load *l, double warmup, double secs, struct load_result *re
 		g->record_next = g->record_first = used + i * slice;
 		g->record_end = g->record_first + slice;
 		g->measure_ns = measure_ns;
-		g->end_ns = measure_ns + (uint64_t)(secs * 1e9);
+		g->end_ns = measure_ns + (uint64_t)(secs * NSEC_PER_SEC);
 		if (i > 0 && pthread_create(&g->thread, NULL, run_thread, g) != 0)
 			exit(bench_fail(BENCH_EXIT_FAILED,
 					"cannot start a thread; lower --threads"));
@@ -290,7 +291,7 @@ void load_run(struct load *l, double warmup, double secs, struct load_result *re
 	uint64_t duration_ns = ret_result->end_ns - min_u64(measure_ns, ret_result->end_ns);
 
 	ret_result->begin_ns = measure_ns;
-	ret_result->secs = (double)duration_ns / 1e9;
+	ret_result->secs = (double)duration_ns / NSEC_PER_SEC;
 	if (l->config.series)
 		series_finish(l->config.series, duration_ns);
 }

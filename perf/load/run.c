@@ -6,6 +6,7 @@
 
 #include "mgmt/common/machine.h"
 #include "perf/cli/cairn_bench.h"
+#include "replication/core/time_units.h"
 
 #define SHED_RATE_MAX 2e5  /* operations per second that are sent when most are skipped */
 #define RECORD_BYTES  256u /* bounds a record and the memory for checking it */
@@ -118,7 +119,7 @@ int run_check(const struct run *r, const struct load_result *result, struct repo
 		return bench_fail(BENCH_EXIT_FAILED,
 				  "the history of %" PRIu64 " operations could not be checked: %s",
 				  count, strerror(-rc));
-	report->check_secs = (double)(idle_clock_ns() - start_ns) / 1e9;
+	report->check_secs = (double)(idle_clock_ns() - start_ns) / NSEC_PER_SEC;
 	return BENCH_EXIT_OK;
 }
 

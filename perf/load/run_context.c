@@ -10,6 +10,7 @@
 #include "dataplane/client/handle/direct.h"
 #include "mgmt/common/version.h"
 #include "perf/cli/bench_options.h"
+#include "replication/core/time_units.h"
 
 static json_t *cpu_model(void)
 {
@@ -73,11 +74,12 @@ static json_t *settings_json(const struct run_settings *s)
 		"{s:o, s:b, s:I, s:i, s:f, s:b, s:f, s:f, s:f, s:o, s:o, s:I, s:s, s:s, s:b}",
 		"mix", mix, "read_first", c->read_first, "keys", (json_int_t)c->keys, "value_bytes",
 		(int)c->value_bytes, "zipf", c->skew, "preload", !c->preloaded, "secs", s->secs,
-		"warmup_s", s->warmup, "timeout_s", (double)c->timeout_ns / 1e9, "failover_s",
-		c->failover_ns ? json_real((double)c->failover_ns / 1e9) : json_null(), "server",
-		c->server >= 0 ? json_integer(c->server) : json_null(), "seed", (json_int_t)c->seed,
-		"transport", run_options_transport(s), "idle", idle_policy_name(c->idle),
-		"credential", credential && credential[0]);
+		"warmup_s", s->warmup, "timeout_s", (double)c->timeout_ns / NSEC_PER_SEC,
+		"failover_s",
+		c->failover_ns ? json_real((double)c->failover_ns / NSEC_PER_SEC) : json_null(),
+		"server", c->server >= 0 ? json_integer(c->server) : json_null(), "seed",
+		(json_int_t)c->seed, "transport", run_options_transport(s), "idle",
+		idle_policy_name(c->idle), "credential", credential && credential[0]);
 }
 
 void run_context_add(const struct run *r, json_t *result)

@@ -7,6 +7,7 @@
 #include "perf/cli/bench_options.h"
 #include "perf/load/report.h"
 #include "perf/load/zipf.h"
+#include "replication/core/time_units.h"
 
 #define FAILOVER_NS (7 * LOAD_RETRANSMIT_NS) /* the default of libcairn */
 #define LABEL_BYTES 60u
@@ -265,12 +266,12 @@ static bool parse_number_option(int option, const char *text, struct run_setting
 		return bench_size("seed", text, 0, UINT32_MAX, &s->load.seed);
 	case 'T':
 		ok = bench_number("timeout", text, 0.001, 3600, &number);
-		s->load.timeout_ns = (uint64_t)(number * 1e9);
+		s->load.timeout_ns = (uint64_t)(number * NSEC_PER_SEC);
 		return ok;
 	case 'F':
 		ok = strcmp(text, "never") == 0 ||
 		     bench_number("failover", text, 0.001, 3600, &number);
-		s->load.failover_ns = (uint64_t)(number * 1e9);
+		s->load.failover_ns = (uint64_t)(number * NSEC_PER_SEC);
 		return ok;
 	case 'j':
 		ok = bench_size("client", text, 0, 99, &size);

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "perf/load/histogram.h"
+#include "replication/core/time_units.h"
 
 struct series_point {
 	uint64_t count, failed;
@@ -77,19 +78,19 @@ static uint64_t point_count(const struct series *s)
 
 static double end_secs(const struct series *s, uint64_t index)
 {
-	return (double)min_u64((index + 1) * s->interval_ns, s->duration_ns) / 1e9;
+	return (double)min_u64((index + 1) * s->interval_ns, s->duration_ns) / NSEC_PER_SEC;
 }
 
 static double rate(const struct series *s, uint64_t index)
 {
 	uint64_t length_ns = min_u64(s->interval_ns, s->duration_ns - index * s->interval_ns);
 
-	return (double)s->point[index].count * 1e9 / (double)length_ns;
+	return (double)s->point[index].count * NSEC_PER_SEC / (double)length_ns;
 }
 
 static json_t *latency_json(const struct series_point *p, uint64_t latency_ns)
 {
-	return p->count > 0 ? json_real((double)latency_ns / 1e3) : json_null();
+	return p->count > 0 ? json_real((double)latency_ns / NSEC_PER_USEC) : json_null();
 }
 
 json_t *series_json(const struct series *s)
@@ -121,8 +122,9 @@ void series_print(const struct series *s)
 
 		printf("%8.2f %10.0f", end_secs(s, i), rate(s, i));
 		if (p->count > 0)
-			printf(" %10.1f %10.1f %10.1f", (double)p->p50_ns / 1e3,
-			       (double)p->p99_ns / 1e3, (double)p->max_ns / 1e3);
+			printf(" %10.1f %10.1f %10.1f", (double)p->p50_ns / NSEC_PER_USEC,
+			       (double)p->p99_ns / NSEC_PER_USEC,
+			       (double)p->max_ns / NSEC_PER_USEC);
 		else
 			printf(" %10s %10s %10s", "-", "-", "-");
 		printf(" %8" PRIu64 "\n", p->failed);

@@ -12,13 +12,13 @@
 #include "dataplane/client/include/cairn.h"
 #include "dataplane/client/include/cairn_lease.h"
 #include "perf/paced/drive.h"
+#include "replication/core/time_units.h"
 
 #define GROUP	     100u /* keys under each prefix, and watches that start together */
 #define WINDOW	     512u
 #define VALUE_BYTES  64u
 #define RECORD_BYTES 1024u
 #define CLIENTS_MAX  64u
-#define SECOND	     1000000000ull
 
 struct client {
 	pthread_t thread;
@@ -112,7 +112,7 @@ static void watches(struct client *c)
 	for (uint32_t i = 0; i < GROUP; i++) {
 		for (uint32_t k = 0; k <= GROUP; k++) {
 			enum cairn_status status =
-				cairn_watch_next(watchers[i], 30 * SECOND, &event);
+				cairn_watch_next(watchers[i], 30 * NSEC_PER_SEC, &event);
 
 			require(status == CAIRN_OK && event, status);
 			must(event->kind == (k < GROUP ? CAIRN_EVENT_PUT : CAIRN_EVENT_SYNCED));
@@ -143,7 +143,7 @@ static void drain(struct client *c, uint32_t open_max)
 			require(results[i].status == CAIRN_OK, results[i].status);
 		c->open -= count;
 		if (count == 0)
-			cairn_wait(c->c, SECOND);
+			cairn_wait(c->c, NSEC_PER_SEC);
 	}
 }
 
@@ -167,7 +167,7 @@ static void write_key(struct client *c, size_t bytes, uint64_t ttl_ns)
 static void churn(struct client *c)
 {
 	name(c, "session", draw(c));
-	write_key(c, VALUE_BYTES, SECOND);
+	write_key(c, VALUE_BYTES, NSEC_PER_SEC);
 }
 
 /* The keys of a group are written far apart, so that they are not neighbours in memory. */
@@ -195,7 +195,7 @@ static void *run(void *argument)
 		schedule_record(schedule, sent_ns);
 		now_ns = outcome_clock_ns();
 		if (now_ns < sent_ns + interval_ns)
-			usleep((useconds_t)((sent_ns + interval_ns - now_ns) / 1000));
+			usleep((useconds_t)((sent_ns + interval_ns - now_ns) / NSEC_PER_USEC));
 	}
 	drain(c, 0);
 	return NULL;
@@ -214,14 +214,14 @@ static void choose(const char *load)
 			request = loads[i].request;
 	if (!request)
 		outcome_fail("'%s' is not a load", load);
-	interval_ns = strcmp(load, "paced") == 0 ? SECOND / 10 : 0;
+	interval_ns = strcmp(load, "paced") == 0 ? NSEC_PER_SEC / 10 : 0;
 }
 
 void drive_ranges(const struct drive *d, struct schedule *s)
 {
 	static struct client clients[CLIENTS_MAX];
 	const struct cairn_options options = { .endpoints = d->address,
-					       .timeout_ns = 30 * SECOND,
+					       .timeout_ns = 30 * NSEC_PER_SEC,
 					       .operations_max = WINDOW };
 
 	schedule = s;

@@ -9,6 +9,7 @@
 
 #include "perf/paced/drive.h"
 #include "perf/paced/stream.h"
+#include "replication/core/time_units.h"
 
 #define COMMAND_BYTES 128u /* bounds a command and a reply, without the value */
 
@@ -245,7 +246,7 @@ static void run(const struct drive *d, struct schedule *s, enum form form)
 		p.depth = s->rate > 0 ? DRIVE_WINDOW : (s->in_flight - 1) / d->connections + 1;
 	snprintf(p.value_head, sizeof(p.value_head), "%c%u\r\n", form == FORM_MEMCACHED ? ' ' : '$',
 		 s->value_bytes);
-	unsigned ttl_ms = (unsigned)(d->ttl_ns / 1000000);
+	unsigned ttl_ms = (unsigned)(d->ttl_ns / NSEC_PER_MSEC);
 
 	if (ttl_ms != 0)
 		snprintf(p.ttl, sizeof(p.ttl), "$2\r\nPX\r\n$%d\r\n%u\r\n",

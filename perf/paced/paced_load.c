@@ -3,6 +3,7 @@
 #include <sys/prctl.h>
 
 #include "perf/paced/drive.h"
+#include "replication/core/time_units.h"
 
 static const char usage[] =
 	"usage: paced_load DRIVER ADDRESS [NAME=VALUE...]\n"
@@ -66,7 +67,7 @@ static void parse(char **words, struct drive *d, struct schedule *s)
 	d->pipeline = (uint32_t)number(words, "pipeline", 0, 1, DRIVE_CONNECTIONS_MAX);
 	d->device = take(words, "device");
 	d->own_address = take(words, "address");
-	d->ttl_ns = (uint64_t)(number(words, "ttl", 0, 0, 86400) * 1e9);
+	d->ttl_ns = (uint64_t)(number(words, "ttl", 0, 0, 86400) * NSEC_PER_SEC);
 	d->polls = number(words, "poll", 0, 0, 1) != 0;
 	d->connections = (uint32_t)number(words, "connections", 1, 1, DRIVE_CONNECTIONS_MAX);
 	d->replicas = (uint32_t)number(words, "replicas", 0, 0, 9);

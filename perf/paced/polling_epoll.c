@@ -6,8 +6,7 @@
 #include <sys/epoll.h>
 
 #include "mgmt/os/clock.h"
-
-#define MILLISECOND_NS 1000000u
+#include "replication/core/time_units.h"
 
 __attribute__((visibility("default"))) int epoll_wait(int fd, struct epoll_event *events, int max,
 						      int timeout_ms)
@@ -21,7 +20,7 @@ __attribute__((visibility("default"))) int epoll_wait(int fd, struct epoll_event
 
 	if (timeout_ms > 0)
 		end_ns = clock_read_ns(CLOCK_MONOTONIC_COARSE) +
-			 (uint64_t)timeout_ms * MILLISECOND_NS;
+			 (uint64_t)timeout_ms * NSEC_PER_MSEC;
 	while (count == 0 && clock_read_ns(CLOCK_MONOTONIC_COARSE) < end_ns)
 		count = epoll_pwait(fd, events, max, 0, NULL);
 	return count;

@@ -5,8 +5,10 @@
 #include <pthread.h>
 #include <stdio.h>
 
+#include "replication/core/time_units.h"
+
 #define SILENCE_S    20u
-#define SLEEP_MAX_NS 100000000u
+#define SLEEP_MAX_NS (100 * NSEC_PER_MSEC)
 
 static uint64_t draw(uint64_t *state)
 {
@@ -28,8 +30,8 @@ void schedule_start(struct schedule *s)
 	for (int kind = 0; kind < SCHEDULE_KINDS; kind++)
 		histogram_init(&s->latency[kind]);
 	s->next_ns = s->progress_ns = outcome_clock_ns();
-	s->begin_ns = s->next_ns + (s->fills ? 0 : (uint64_t)(s->warmup * 1e9));
-	s->end_ns = s->fills ? UINT64_MAX : s->begin_ns + (uint64_t)(s->secs * 1e9);
+	s->begin_ns = s->next_ns + (s->fills ? 0 : (uint64_t)(s->warmup * NSEC_PER_SEC));
+	s->end_ns = s->fills ? UINT64_MAX : s->begin_ns + (uint64_t)(s->secs * NSEC_PER_SEC);
 }
 
 bool schedule_draw(struct schedule *s, uint64_t now_ns, struct schedule_request *ret)
@@ -68,9 +70,9 @@ bool schedule_advance(struct schedule *s)
 		arrive(s, s->now_ns);
 	while (s->rate > 0 && s->next_ns <= s->now_ns && s->next_ns < s->end_ns) {
 		arrive(s, s->next_ns);
-		s->next_ns += (uint64_t)llround(-log(uniform(s)) * 1e9 / s->rate);
+		s->next_ns += (uint64_t)llround(-log(uniform(s)) * NSEC_PER_SEC / s->rate);
 	}
-	if (s->pending != 0 && s->now_ns - s->progress_ns > SILENCE_S * 1000000000ull)
+	if (s->pending != 0 && s->now_ns - s->progress_ns > SILENCE_S * NSEC_PER_SEC)
 		outcome_fail("no response for %u s", SILENCE_S);
 	return s->now_ns < s->end_ns || s->pending != 0;
 }
@@ -165,7 +167,7 @@ void schedule_print(const struct schedule *s)
 				figures + at, sizeof(figures) - at, "%s\"%s_%s_us\": %.2f",
 				at ? ", " : "", kind == SCHEDULE_READ ? "read" : "write",
 				points[i].name,
-				(double)histogram_percentile(h, points[i].percent) / 1e3);
+				(double)histogram_percentile(h, points[i].percent) / NSEC_PER_USEC);
 	}
 	/* The rate includes the time that the system needed to clear its backlog. */
 	outcome_print_figures(&all, s->begin_ns, s->now_ns, figures);

@@ -12,6 +12,7 @@
 #include "dataplane/client/include/cairn_log.h"
 #include "dataplane/client/include/cairn_watch.h"
 #include "perf/paced/service.h"
+#include "replication/core/time_units.h"
 
 #define CALLS	 1000u
 #define PAUSE_MS 2
@@ -254,10 +255,10 @@ void flood_run_neighbour(void)
 		time_call(run_transaction, &txns);
 	}
 	printf("{\"lock\": [%.3f, %.3f], \"transaction\": [%.3f, %.3f]}\n",
-	       (double)histogram_percentile(&locks, 50) / 1e6,
-	       (double)histogram_percentile(&locks, 100) / 1e6,
-	       (double)histogram_percentile(&txns, 50) / 1e6,
-	       (double)histogram_percentile(&txns, 100) / 1e6);
+	       (double)histogram_percentile(&locks, 50) / NSEC_PER_MSEC,
+	       (double)histogram_percentile(&locks, 100) / NSEC_PER_MSEC,
+	       (double)histogram_percentile(&txns, 50) / NSEC_PER_MSEC,
+	       (double)histogram_percentile(&txns, 100) / NSEC_PER_MSEC);
 	cairn_session_close(load.session);
 	cairn_close(load.client);
 }

@@ -15,11 +15,11 @@
 #include <stdio.h>
 
 #include "perf/paced/service.h"
+#include "replication/core/time_units.h"
 
 #define GRANTS_IN_FLIGHT 64u
-#define NS_PER_S	 1000000000ull
-#define TTL_NS		 (3 * NS_PER_S)
-#define TICK_NS		 1000000u
+#define TTL_NS		 (3 * NSEC_PER_SEC)
+#define TICK_NS		 NSEC_PER_MSEC
 #define PREFIX		 "leased/"
 
 struct lease {
@@ -190,7 +190,7 @@ void lease_run_renewals(uint32_t leases)
 	load.count = leases;
 	load.client = service_connect(leases + SERVICE_BATCH);
 	while (schedule_is_running(service_schedule)) {
-		uint64_t due = (outcome_clock_ns() - first_ns) * load.count / NS_PER_S;
+		uint64_t due = (outcome_clock_ns() - first_ns) * load.count / NSEC_PER_SEC;
 		uint32_t count;
 
 		while (load.started < min_u32(load.count, load.ready + GRANTS_IN_FLIGHT))

@@ -11,11 +11,11 @@
 #include <stdlib.h>
 
 #include "perf/paced/service.h"
+#include "replication/core/time_units.h"
 
 #define KEYS		   10000u
 #define WATCHES_PER_HANDLE 250u
 #define HANDLES_MAX	   (1 + TXN_COUNT_MAX / WATCHES_PER_HANDLE)
-#define MS		   1000000ull
 
 static struct load {
 	uint32_t count, handle_count;
@@ -134,7 +134,7 @@ static void await_events(struct load *l, enum cairn_event_kind kind, uint32_t co
 {
 	for (uint64_t end_ns = UINT64_MAX; outcome_clock_ns() < end_ns;) {
 		struct pollfd fds[HANDLES_MAX];
-		uint64_t sleep_ns = 2 * MS;
+		uint64_t sleep_ns = 2 * NSEC_PER_MSEC;
 
 		for (uint32_t h = 0; h < l->handle_count; h++) {
 			fds[h] =
@@ -145,7 +145,7 @@ static void await_events(struct load *l, enum cairn_event_kind kind, uint32_t co
 			sleep_ns = min_u64(sleep_ns, cairn_sleep_ns(l->handles[h]));
 		}
 		if (count == 0)
-			end_ns = min_u64(end_ns, outcome_clock_ns() + 2 * MS);
+			end_ns = min_u64(end_ns, outcome_clock_ns() + 2 * NSEC_PER_MSEC);
 		ppoll(fds, l->handle_count, &(struct timespec) { .tv_nsec = (long)sleep_ns }, NULL);
 	}
 }

@@ -17,6 +17,7 @@
 
 #include "perf/compare/outcome.h"
 #include "perf/packets/sessions.h"
+#include "replication/core/time_units.h"
 #include "replication/core/txn/get_many.h"
 
 #define KEYS_MAX    (1u << 24) /* eight octal digits */
@@ -28,9 +29,9 @@
 #define CARRIED	    (FRAME_PAYLOAD_MAX - WIRE_HEADER_BYTES - FRAME_TAG_BYTES)
 #define GETS_MAX    16u
 #define PUTS_MAX    (CARRIED / (WIRE_MESSAGE_BYTES + KEY_BYTES + VALUE_BYTES))
-#define RESEND_NS   200000000u
-#define TICK_NS	    1000000u
-#define SILENCE_NS  20000000000ull
+#define RESEND_NS   (200 * NSEC_PER_MSEC)
+#define TICK_NS	    NSEC_PER_MSEC
+#define SILENCE_NS  (20 * NSEC_PER_SEC)
 
 struct client {
 	uint64_t first_id; /* of the batch; the others follow */
@@ -278,7 +279,8 @@ static void resend_overdue(struct load *l)
 		if (l->client[i].pending == 0 || l->now_ns < l->client[i].resend_ns)
 			continue;
 		if (l->now_ns > l->client[i].sent_ns + SILENCE_NS)
-			outcome_fail("a request got no result for %llu s", SILENCE_NS / 1000000000);
+			outcome_fail("a request got no result for %d s",
+				     (int)(SILENCE_NS / NSEC_PER_SEC));
 		send_pending(l, i, false);
 	}
 }
@@ -332,8 +334,9 @@ int main(int argc, char **argv)
 	l.client_count = (uint32_t)outcome_number(argv[6], 1, SESSIONS_COUNT_MAX);
 	timed.batch =
 		(uint32_t)outcome_number(argv[7], 1, timed.type == WIRE_GET ? GETS_MAX : PUTS_MAX);
-	timed.begin_ns = (uint64_t)(outcome_number(argv[8], 0, 3600) * 1e9);
-	timed.end_ns = timed.begin_ns + (uint64_t)(outcome_number(argv[9], 0.01, 3600) * 1e9);
+	timed.begin_ns = (uint64_t)(outcome_number(argv[8], 0, 3600) * NSEC_PER_SEC);
+	timed.end_ns =
+		timed.begin_ns + (uint64_t)(outcome_number(argv[9], 0.01, 3600) * NSEC_PER_SEC);
 	l.keys = (uint32_t)outcome_number(argv[10], l.client_count * timed.batch, KEYS_MAX);
 	l.random = l.run_id = outcome_clock_ns();
 	histogram_init(&l.latency);

@@ -10,6 +10,7 @@
 #include "mgmt/os/clock.h"
 #include "perf/load/histogram.h"
 #include "perf/qualify/qualify.h"
+#include "replication/core/time_units.h"
 #include "storage/blockdev_file.h"
 
 #define FILE_BYTES   (4u << 20)
@@ -89,15 +90,15 @@ int qualify_time_writes(const struct qualify *q, enum qualify_wait wait, double 
 	unlink(path);
 	if (rc < 0)
 		return rc;
-	uint64_t end_ns = clock_now_ns() + (uint64_t)(secs * 1e9);
+	uint64_t end_ns = clock_now_ns() + (uint64_t)(secs * NSEC_PER_SEC);
 
 	histogram_init(&h);
 	do
 		rc = write_block(disk, wait, &h);
 	while (rc == 0 && clock_now_ns() < end_ns);
 	blockdev_file_close(disk);
-	*ret_times = (struct qualify_times) { h.count, histogram_percentile(&h, 50) / 1000,
-					      histogram_percentile(&h, 99) / 1000 };
+	*ret_times = (struct qualify_times) { h.count, histogram_percentile(&h, 50) / NSEC_PER_USEC,
+					      histogram_percentile(&h, 99) / NSEC_PER_USEC };
 	return rc;
 }
 

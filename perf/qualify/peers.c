@@ -11,9 +11,10 @@
 #include "mgmt/os/clock.h"
 #include "perf/load/histogram.h"
 #include "perf/qualify/qualify.h"
+#include "replication/core/time_units.h"
 
 #define PINGS	   20u
-#define PING_NS	   1000000000u /* for all pings to one peer */
+#define PING_NS	   NSEC_PER_SEC /* for all pings to one peer */
 #define RTT_US_MAX 1000u
 
 static void report(struct qualify *q, uint64_t node, uint64_t rtt_us, const char *source)
@@ -45,7 +46,7 @@ static bool ping_once(int fd, bool raw, uint16_t sequence, uint64_t end_ns)
 	if (send(fd, &echo, sizeof(echo), MSG_DONTWAIT) < 0)
 		return false;
 	while ((now_ns = clock_now_ns()) < end_ns &&
-	       poll(&readable, 1, (int)((end_ns - now_ns) / 1000000) + 1) > 0) {
+	       poll(&readable, 1, (int)((end_ns - now_ns) / NSEC_PER_MSEC) + 1) > 0) {
 		ssize_t bytes = recv(fd, packet, sizeof(packet), MSG_DONTWAIT);
 		size_t offset = raw ? (size_t)(packet[0] & 15) * 4 : 0;
 
@@ -82,7 +83,7 @@ static int64_t ping(uint32_t ip)
 			rc = -ETIMEDOUT;
 	}
 	close(fd);
-	return h.count ? (int64_t)(histogram_percentile(&h, 50) / 1000) : rc;
+	return h.count ? (int64_t)(histogram_percentile(&h, 50) / NSEC_PER_USEC) : rc;
 }
 
 static void ping_peer(struct qualify *q, const struct config_peer *peer)

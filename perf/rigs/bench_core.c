@@ -24,6 +24,7 @@
 #include "perf/rigs/core_clients.h"
 #include "perf/rigs/core_nodes.h"
 #include "perf/rigs/memory_port.h"
+#include "replication/core/time_units.h"
 
 #define TURNS_MAX 99u
 #define KEYS_MAX  100000000u
@@ -181,7 +182,7 @@ static bool exchange(struct core *c, enum core_request request, struct turn *t)
 static int run(struct core *c, enum core_request request, uint64_t requests, double secs,
 	       struct turn *t)
 {
-	uint64_t end_ns = idle_clock_ns() + (uint64_t)(secs * 1e9);
+	uint64_t end_ns = idle_clock_ns() + (uint64_t)(secs * NSEC_PER_SEC);
 	const char *fault = NULL;
 	bool running = true;
 
@@ -393,9 +394,9 @@ static void print_table(const struct core *c)
 			printf("skipped: %s\n", row->skipped);
 		else
 			printf("%10.0f %10.0f %7.0f %6" PRIu64 " %6.1f %4.1f %% %7.0f %9.1f\n",
-			       1e9 / row->cpu_ns, 1e9 / row->wall_ns, row->cpu_ns, row->least_ns,
-			       row->floor_ns, 100 * row->floor_ns / row->cpu_ns, row->client_ns,
-			       row->per_frame);
+			       NSEC_PER_SEC / row->cpu_ns, NSEC_PER_SEC / row->wall_ns, row->cpu_ns,
+			       row->least_ns, row->floor_ns, 100 * row->floor_ns / row->cpu_ns,
+			       row->client_ns, row->per_frame);
 	}
 }
 
@@ -412,8 +413,8 @@ static json_t *row_json(const struct row *row)
 		return o;
 	}
 	json_object_set_new(o, "requests", json_integer((json_int_t)row->requests));
-	json_object_set_new(o, "ops_cpu_s", json_real(1e9 / row->cpu_ns));
-	json_object_set_new(o, "ops_s", json_real(1e9 / row->wall_ns));
+	json_object_set_new(o, "ops_cpu_s", json_real(NSEC_PER_SEC / row->cpu_ns));
+	json_object_set_new(o, "ops_s", json_real(NSEC_PER_SEC / row->wall_ns));
 	json_object_set_new(o, "cpu_ns", json_real(row->cpu_ns));
 	json_object_set_new(o, "cpu_least_ns", json_integer((json_int_t)row->least_ns));
 	json_object_set_new(o, "wall_ns", json_real(row->wall_ns));

@@ -15,9 +15,10 @@
 #include "perf/load/histogram.h"
 #include "perf/rigs/core_clients.h"
 #include "perf/rigs/core_nodes.h"
+#include "replication/core/time_units.h"
 
 #define TURNS	   15u
-#define TURN_NS	   200000000u
+#define TURN_NS	   (200 * NSEC_PER_MSEC)
 #define KEYS	   10000u /* per worker */
 #define COUNT_KEYS 500u	  /* with --requests, because profilers are slow */
 
@@ -88,7 +89,7 @@ static bool take_turn(enum core_request request, int only, uint64_t *rate)
 	}
 	for (struct lane *l = rig.lane; l < end; l++) {
 		pthread_join(l->thread, NULL);
-		*rate += l->ended * 1000000000u / max_u64(l->cpu_ns, 1);
+		*rate += l->ended * NSEC_PER_SEC / max_u64(l->cpu_ns, 1);
 		if (core_clients_fault(l->clients))
 			ok = bench_fail(0, "worker %u: %s", l->worker,
 					core_clients_fault(l->clients));

@@ -12,11 +12,12 @@
 #include "perf/rigs/memory_port.h"
 #include "replication/core/slot.h"
 #include "replication/core/splitmix.h"
+#include "replication/core/time_units.h"
 
 #define CLIENT_PORT   9000u /* of the first client */
-#define RETRANSMIT_NS 1000000000u
-#define FAILOVER_NS   2000000000u
-#define TIMEOUT_NS    20000000000u
+#define RETRANSMIT_NS NSEC_PER_SEC
+#define FAILOVER_NS   (2 * NSEC_PER_SEC)
+#define TIMEOUT_NS    (20 * NSEC_PER_SEC)
 #define NAME_BYTES    16u
 #define UPDATES_MAX   1024u /* with more in flight a node replies BUSY */
 

@@ -12,6 +12,7 @@
 #include "perf/load/target.h"
 #include "perf/rigs/memory_disk.h"
 #include "perf/rigs/memory_port.h"
+#include "replication/core/time_units.h"
 #include "replication/replica_inspect.h"
 #include "storage/blockdev_file.h"
 
@@ -19,10 +20,10 @@
 #define FILE_BYTES	(64ull << 20)
 #define MEMORY_BYTES	(16ull << 30) /* costs nothing, since writes are discarded */
 #define HUGE_PAGE_BYTES (2ull << 20)  /* what node_memory rounds up to */
-#define TIMEOUT_NS	20000000000ull
-#define REST_NS		1000000u
-#define STEADY_NS	400000000u
-#define STEP_MAX_NS	100000u
+#define TIMEOUT_NS	(20 * NSEC_PER_SEC)
+#define REST_NS		NSEC_PER_MSEC
+#define STEADY_NS	(400 * NSEC_PER_MSEC)
+#define STEP_MAX_NS	(100 * NSEC_PER_USEC)
 
 _Static_assert(WORKERS_MAX <= MEMORY_DISKS_MAX, "each worker has a disk");
 
@@ -92,7 +93,7 @@ static void configure(struct config *c, const struct core_nodes_options *o, uint
 		c->cpu_workers = o->workers;
 		/* A briefly preempted worker must not cost the node its lease. */
 		c->timers_lease_us = 2000000;
-		c->timers_detect_us = 1000000;
+		c->timers_detect_us = USEC_PER_SEC;
 	}
 	for (uint8_t p = 0; p < CORE_NODES && !o->workers; p++)
 		if (p != n)

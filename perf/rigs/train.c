@@ -15,13 +15,13 @@
 #include "perf/load/target.h"
 #include "perf/rigs/core_nodes.h"
 #include "perf/rigs/memory_port.h"
+#include "replication/core/time_units.h"
 
 #define KEYS	    30000u
 #define ROUNDS	    1500u
 #define LONE_ROUNDS 20000u
 #define IN_FLIGHT   200u
 #define CLIENT_PORT 9000u
-#define SECOND	    1000000000ull
 
 static uint64_t tick_ns; /* by which each reading advances the clock */
 
@@ -38,10 +38,10 @@ __typeof__(getrandom) __wrap_getrandom;
 
 int __wrap_clock_gettime(clockid_t clock, struct timespec *ret_time)
 {
-	static uint64_t ns = 1800000000 * SECOND;
+	static uint64_t ns = 1800000000 * NSEC_PER_SEC;
 
 	ns += clock == CLOCK_MONOTONIC_RAW ? tick_ns : 0;
-	*ret_time = (struct timespec) { (time_t)(ns / SECOND), (long)(ns % SECOND) };
+	*ret_time = (struct timespec) { (time_t)(ns / NSEC_PER_SEC), (long)(ns % NSEC_PER_SEC) };
 	return 0;
 }
 
@@ -133,8 +133,8 @@ static void run_client(struct core_nodes *nodes, const struct credential *creden
 {
 	static const uint8_t seed[CRYPTO_SECRET_BYTES];
 	const struct client_core_config config = { .cluster = CORE_CLUSTER,
-						   .retransmit_ns = SECOND / 50,
-						   .timeout_ns = 10 * SECOND,
+						   .retransmit_ns = NSEC_PER_SEC / 50,
+						   .timeout_ns = 10 * NSEC_PER_SEC,
 						   .ops_max = IN_FLIGHT,
 						   .server_count = CORE_NODES,
 						   .shard_count = 1 };

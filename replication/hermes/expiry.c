@@ -4,6 +4,7 @@
  * concurrent renewal or PUT either wins or is ordered after it. No client awaits the result, so the
  * delete runs as a replay. Requests queued on the key resume when it is Valid again.
  */
+#include "replication/core/time_units.h"
 #include "replication/hermes/execute.h"
 
 #define GRACE_HELLOS 200u /* HELLO intervals; longer than one sweep */
@@ -36,7 +37,7 @@ bool expiry_start(struct replica *r, struct entry *e, struct op *op, struct acti
  */
 static bool sweeps(struct replica *r, const struct entry *e)
 {
-	int64_t grace_ms = (int64_t)(GRACE_HELLOS * r->config.hello_ns / 1000000);
+	int64_t grace_ms = (int64_t)(GRACE_HELLOS * r->config.hello_ns / NSEC_PER_MSEC);
 	uint8_t members = r->view.members;
 
 	if (!r->member)

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "replication/membership/disk_stall.h"
 
+#include "replication/core/time_units.h"
 #include "replication/membership/membership_priv.h"
 
 /* A longer interval between two samples means that the process did not run. */
@@ -46,7 +47,7 @@ static uint64_t waited_ns(const struct membership *m, uint8_t node)
 		return m->disk_stall.waited_ns;
 	if (m->agreed.node[node].want == WANT_NONE || !watch_alive(m, node))
 		return 0;
-	return m->last[node].disk_wait_us * 1000ull;
+	return m->last[node].disk_wait_us * NSEC_PER_USEC;
 }
 
 bool disk_stall_is_local(const struct membership *m)
@@ -70,7 +71,7 @@ void disk_stall_on_health(struct membership *m)
 	uint64_t before_ns = d->waited_ns;
 
 	/* A paused process cannot collect completions, so its pause says nothing about the disk. */
-	d->waited_ns = min_u64(m->health.disk_wait_us * 1000ull, d->waited_ns + running_ns);
+	d->waited_ns = min_u64(m->health.disk_wait_us * NSEC_PER_USEC, d->waited_ns + running_ns);
 	d->sampled_ns = m->now_ns;
 	if (d->waited_ns >= slow_write_ns(m))
 		d->slow_ns = m->now_ns;

@@ -15,6 +15,8 @@
  */
 #include "replication/membership/split_brain.h"
 
+#include "replication/core/time_units.h"
+
 #define MESSAGES_MIN 8u /* before reporting; more than a departing node would send */
 
 /* Returns the newest state known to be committed, directly or because later states build on it. */
@@ -212,7 +214,7 @@ uint8_t membership_owners(const struct membership *m, uint32_t ret_disk[NODES_MA
 
 enum membership_apart membership_apart(const struct membership *m, uint8_t *ret_rivals)
 {
-	uint64_t late_ns = 2u * m->config.detect_ns + 1000000000u;
+	uint64_t late_ns = 2u * m->config.detect_ns + NSEC_PER_SEC;
 	bool waits = split_brain_must_wait(m), led = split_brain_has_leader(m);
 	uint8_t rivals = 0;
 

@@ -1,11 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "replication/membership/stall.h"
 
+#include "replication/core/time_units.h"
+
 #define SHARE_UNIT   1024u
-#define HALF_LIFE_NS 60000000000ull
-#define UNIT_NS	     1000000u /* the longest stall is encoded as a power of two of this unit */
+#define HALF_LIFE_NS (60 * NSEC_PER_SEC)
+#define UNIT_NS	     NSEC_PER_MSEC /* the longest stall is encoded as a power of two of this unit */
 #define NIBBLE_MAX   15u
-#define LONGEST_NS   1000000000u /* longer stalls are outages and do not predict another */
+#define LONGEST_NS   NSEC_PER_SEC /* longer stalls are outages and do not predict another */
 
 void stall_sample(struct stall *s, uint64_t now_ns, uint64_t stalled_ns, uint64_t window_ns)
 {

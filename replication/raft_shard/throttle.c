@@ -9,11 +9,12 @@
  * throttle lasts only while passes keep completing, and is active for at most 20% of the time per
  * node, plus the time for which the next receiver inherits it.
  */
+#include "replication/core/time_units.h"
 #include "replication/raft_shard/raft_shard_priv.h"
 
 /* An update waits in the log for at most the shorter of these, because clients time out. */
 #define WAIT_ELECTIONS 50u
-#define WAIT_MAX_NS    1000000000ull
+#define WAIT_MAX_NS    NSEC_PER_SEC
 
 #define TIMEOUT_FACTOR	4u /* timeout of a pass, relative to the previous pass */
 #define COOLDOWN_FACTOR 4u /* length of the cooldown, relative to the throttle */

@@ -2,6 +2,7 @@
 /* Sets up the workload, injects its faults, runs the expirers and checks the end state. */
 #include <stdlib.h>
 
+#include "replication/core/time_units.h"
 #include "tests/sim/sim_adversary.h"
 #include "tests/sim/sim_lease_priv.h"
 
@@ -40,7 +41,7 @@ void sim_lease_destroy(struct sim_lease *l)
 
 uint64_t sim_lease_draw_ttl(struct sim_lease *l)
 {
-	return round_up(l->tick_ns * RNG_PICK(&l->rng, 6, 10, 10, 16, 32), LEASE_MS);
+	return round_up(l->tick_ns * RNG_PICK(&l->rng, 6, 10, 10, 16, 32), NSEC_PER_MSEC);
 }
 
 static void wake_hosts(void *context)

@@ -4,6 +4,7 @@
  * lease a few times, reads the keys after each step, and abandons or revokes the lease. Its next
  * lease takes over the same keys, often while the previous one still exists.
  */
+#include "replication/core/time_units.h"
 #include "tests/sim/sim_lease_priv.h"
 
 #define KEYS		3u
@@ -89,7 +90,7 @@ static void on_read(struct lease_task *task)
 		lease_sleep(task,
 			    rng_chance(rng_of(t), 500000)
 				    ? t->until_ns - rng_below(rng_of(t), t->ttl_ns / 2)
-				    : t->until_ns + 2 * LEASE_MS +
+				    : t->until_ns + 2 * NSEC_PER_MSEC +
 					      rng_below(rng_of(t), 4 * tick_ns),
 			    renew);
 	} else if (!t->is_revoked && rng_chance(rng_of(t), 300000)) {

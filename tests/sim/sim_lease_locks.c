@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The contenders and observers of the workload. Contender i runs on host i modulo their number. */
+#include "replication/core/time_units.h"
 #include "tests/sim/sim_lease_priv.h"
 
 #define SLOW_SHARE 20u /* a holder's clock is slow by up to this share */
@@ -96,7 +97,7 @@ static void request(struct sim_lease *l, struct lease_contender *c, struct lease
 		must(c->session != NULL);
 		/* The cluster gets only the whole milliseconds, so the rest is a slow clock. */
 		c->session->ttl_ns +=
-			rng_below(&l->rng, min_u64(c->session->ttl_ns / SLOW_SHARE, LEASE_MS));
+			rng_below(&l->rng, min_u64(c->session->ttl_ns / SLOW_SHARE, NSEC_PER_MSEC));
 	}
 	c->request = ++l->requests;
 	c->name = (uint32_t)rng_below(&l->rng, l->name_count);

@@ -6,6 +6,7 @@
 #include "dataplane/client/core/core_priv.h"
 #include "dataplane/client/core/log/clog_priv.h"
 #include "replication/core/crc.h"
+#include "replication/core/time_units.h"
 #include "tests/sim/sim.h"
 
 #define ACTORS		   3u
@@ -231,10 +232,10 @@ static void open_log(struct sim *s, struct actor *a, enum cairn_log_from from)
 	snprintf(name, sizeof(name), "%llx", (unsigned long long)l->cluster);
 	must(clog_open(a->client, &config, &a->log) == CAIRN_OK);
 	if (s->seed % 3 == 2) /* some claims time out before it ends, and some afterwards */
-		clog_set_lease(
-			a->log,
-			(uint16_t)min_u64((3 + 5 * number_of(s, a)) * l->think_ns / CLOG_MS + 1,
-					  UINT16_MAX));
+		clog_set_lease(a->log,
+			       (uint16_t)min_u64(
+				       (3 + 5 * number_of(s, a)) * l->think_ns / NSEC_PER_MSEC + 1,
+				       UINT16_MAX));
 	a->cluster = l->cluster;
 	a->clusters = s->client[number_of(s, a)].core->clusters;
 	a->opened_ns = s->now_ns;

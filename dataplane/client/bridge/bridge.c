@@ -11,10 +11,10 @@
 #include "dataplane/client/handle/client_priv.h"
 #include "dataplane/client/handle/credential_file.h"
 #include "dataplane/client/handle/local_limit.h"
+#include "replication/core/time_units.h"
 
-#define NS_PER_S	   1000000000ull
-#define TIMEOUT_DEFAULT_NS (5 * NS_PER_S)
-#define DISCOVERY_SLEEP_NS NS_PER_S
+#define TIMEOUT_DEFAULT_NS (5 * NSEC_PER_SEC)
+#define DISCOVERY_SLEEP_NS NSEC_PER_SEC
 #define RESULTS_MAX	   64u
 
 _Static_assert(BRIDGE_RUNNING_MAX == 256, "an error message names it");
@@ -226,8 +226,8 @@ static void publish_and_wait(struct cairn_bridge *b, uint64_t sleep_ns)
 	struct pollfd fds[] = { { .fd = b->wake_fd, .events = POLLIN },
 				{ .fd = b->leases ? cairn_fd(b->leases) : -1, .events = POLLIN },
 				{ .fd = b->c ? cairn_fd(b->c) : -1, .events = POLLIN } };
-	struct timespec timeout = { (time_t)min_u64(sleep_ns / NS_PER_S, INT32_MAX),
-				    (long)(sleep_ns % NS_PER_S) };
+	struct timespec timeout = { (time_t)min_u64(sleep_ns / NSEC_PER_SEC, INT32_MAX),
+				    (long)(sleep_ns % NSEC_PER_SEC) };
 	bool notify, sleeping;
 	eventfd_t ignored;
 

@@ -5,8 +5,9 @@
 #include <stdlib.h>
 
 #include "dataplane/client/handle/client_priv.h"
+#include "replication/core/time_units.h"
 
-#define ACCEPT_NS 1000000000ull /* in which a working cluster accepts a request */
+#define ACCEPT_NS NSEC_PER_SEC /* in which a working cluster accepts a request */
 
 struct lock_stream {
 	struct bridge_stream stream;

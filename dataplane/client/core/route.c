@@ -7,11 +7,12 @@
 #include "dataplane/client/core/core_priv.h"
 #include "replication/core/crc.h"
 #include "replication/core/slot.h"
+#include "replication/core/time_units.h"
 
 #define SHUN_RETRANSMITS 50u /* for which CLIENT_SPREAD skips a server that has failed */
-#define SHUN_NS_MAX	 1000000000ull
+#define SHUN_NS_MAX	 NSEC_PER_SEC
 #define TURN_BATCHES	 256u
-#define TURN_NS_MAX	 20000000ull
+#define TURN_NS_MAX	 (20 * NSEC_PER_MSEC)
 #define PROBE_FACTOR	 8u /* in failover_ns: between searches for a leader without a session */
 #define SLOW_FACTOR	 4u /* a leader may take this multiple of its usual response time */
 

@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "dataplane/port/netdev_plan.h"
+#include "replication/core/time_units.h"
 
 #define LINK_TIMEOUT_S 10u
 
@@ -102,7 +103,7 @@ static void monitor_once(struct cairn_dpdk *port)
 
 static int await_link(struct cairn_dpdk *port)
 {
-	uint64_t end_ns = idle_clock_ns() + LINK_TIMEOUT_S * 1000000000ull;
+	uint64_t end_ns = idle_clock_ns() + LINK_TIMEOUT_S * NSEC_PER_SEC;
 
 	do {
 		monitor_once(port);

@@ -8,6 +8,7 @@
  */
 #include "dataplane/auth/channel.h"
 #include "dataplane/client/handle/client_priv.h"
+#include "replication/core/time_units.h"
 #include "replication/core/wire/wire.h"
 
 #include <errno.h>
@@ -22,10 +23,10 @@
 #define RECEIVE_ALL_MAX	    256u /* more batches than a socket buffer holds */
 #define SOCKET_BUFFER_BYTES (1 << 20)
 #define DATAGRAM_COST	    2304u /* socket buffer space that Linux charges for a full datagram */
-#define NS_PER_S	    1000000000ull
-#define NAP_FACTOR	    3u	       /* ticks; a one-tick timeout may take two */
-#define UDP_ACTIVE_NS	    100000000u /* after a send, poll the socket as well as the rings */
-#define SLEEP_MIN_NS	    1000000    /* no suspend and resume is shorter */
+#define NAP_FACTOR	    3u	  /* ticks; a one-tick timeout may take two */
+/* After a send, poll the socket as well as the rings. */
+#define UDP_ACTIVE_NS (100 * NSEC_PER_MSEC)
+#define SLEEP_MIN_NS  NSEC_PER_MSEC /* no suspend and resume is shorter */
 
 _Static_assert(BATCH < BUNDLE_BURST, "a batch is packed in one call, and fits a bit set");
 
@@ -49,9 +50,9 @@ static void nap_set(struct cairn *c)
 
 	c->nap_ns = UINT64_MAX;
 	if (clock_getres(CLOCK_MONOTONIC_COARSE, &tick) != 0 || tick.tv_sec != 0 ||
-	    tick.tv_nsec < 1000)
+	    tick.tv_nsec < NSEC_PER_USEC)
 		return;
-	nap = (struct timeval) { .tv_usec = tick.tv_nsec / 1000 };
+	nap = (struct timeval) { .tv_usec = tick.tv_nsec / NSEC_PER_USEC };
 	if (setsockopt(c->fd, SOL_SOCKET, SO_RCVTIMEO, &nap, sizeof(nap)) == 0)
 		c->nap_ns = NAP_FACTOR * (uint64_t)tick.tv_nsec;
 }
@@ -355,8 +356,8 @@ static int sleep_on_socket(struct cairn *c, uint64_t sleep_ns)
 {
 	struct pollfd p = { .fd = c->fd, .events = POLLIN };
 	struct timespec t = {
-		.tv_sec = (time_t)min_u64(sleep_ns / NS_PER_S, INT32_MAX),
-		.tv_nsec = (long)(sleep_ns % NS_PER_S),
+		.tv_sec = (time_t)min_u64(sleep_ns / NSEC_PER_SEC, INT32_MAX),
+		.tv_nsec = (long)(sleep_ns % NSEC_PER_SEC),
 	};
 	int count;
 

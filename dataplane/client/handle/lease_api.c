@@ -6,6 +6,7 @@
 #include "dataplane/client/handle/client_priv.h"
 #include "dataplane/client/handle/direct.h"
 #include "replication/core/expiry/lease_record.h"
+#include "replication/core/time_units.h"
 
 _Static_assert(sizeof(struct cairn_lease_op) == 96, "interface");
 
@@ -150,7 +151,7 @@ enum cairn_status direct_lease_in_slot(struct cairn *c, uint64_t id, uint64_t *r
 		r.status = CAIRN_NOT_FOUND;
 	free(value);
 	*ret_id = list.id;
-	*ret_ttl_ns = list.ttl_ms * LEASE_MS;
+	*ret_ttl_ns = list.ttl_ms * NSEC_PER_MSEC;
 	return r.status;
 }
 

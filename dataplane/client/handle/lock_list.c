@@ -5,8 +5,9 @@
 #include "dataplane/client/core/lease/lease_queue.h"
 #include "dataplane/client/handle/client_priv.h"
 #include "dataplane/client/handle/direct.h"
+#include "replication/core/time_units.h"
 
-#define RETRY_NS 1000000u
+#define RETRY_NS NSEC_PER_MSEC
 
 struct queue_key {
 	uint32_t bytes;

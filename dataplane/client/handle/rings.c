@@ -6,11 +6,12 @@
 
 #include "dataplane/client/handle/client_priv.h"
 #include "dataplane/shm/handshake.h"
+#include "replication/core/time_units.h"
 
-#define RETRY_NS	 1000000000u
-#define PAUSE_NS	 5000000u
-#define SILENT_NS	 10000000u /* without a reply, check that the link is open */
-#define SPIN_NS		 10000u	   /* about the cost of sleeping and being woken */
+#define RETRY_NS	 NSEC_PER_SEC
+#define PAUSE_NS	 (5 * NSEC_PER_MSEC)
+#define SILENT_NS	 (10 * NSEC_PER_MSEC) /* without a reply, check that the link is open */
+#define SPIN_NS		 (10 * NSEC_PER_USEC) /* about the cost of sleeping and being woken */
 #define SPIN_BACKOFF_MAX 255u
 
 int rings_init(struct rings *r, char *error)

@@ -6,14 +6,14 @@
  */
 #include "dataplane/client/handle/client_priv.h"
 #include "dataplane/client/handle/direct.h"
+#include "replication/core/time_units.h"
 
-#define NS_PER_S      1000000000ull
-#define CHECK_NS      NS_PER_S	     /* between MTU checks */
-#define DISCOVER_NS   (5 * NS_PER_S) /* between discoveries; 1 s for a busy client */
-#define BUSY_REQUESTS 64u	     /* requests that make a client busy */
-#define SILENT_NS     NS_PER_S	     /* after this much silence the cluster may have moved */
-#define RESOLVE_NS    (5 * NS_PER_S) /* between name resolutions */
-#define STALE_NS      (60 * NS_PER_S)
+#define CHECK_NS      NSEC_PER_SEC	 /* between MTU checks */
+#define DISCOVER_NS   (5 * NSEC_PER_SEC) /* between discoveries; 1 s for a busy client */
+#define BUSY_REQUESTS 64u		 /* requests that make a client busy */
+#define SILENT_NS     NSEC_PER_SEC	 /* after this much silence the cluster may have moved */
+#define RESOLVE_NS    (5 * NSEC_PER_SEC) /* between name resolutions */
+#define STALE_NS      (60 * NSEC_PER_SEC)
 
 /* Queries the kernel for the path MTU to each server, which can change. */
 static void refresh_mtu(struct cairn *c)

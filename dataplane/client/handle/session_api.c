@@ -19,13 +19,13 @@
 #include "dataplane/client/handle/client_priv.h"
 #include "dataplane/client/handle/direct.h"
 #include "dataplane/client/handle/local_limit.h"
+#include "replication/core/time_units.h"
 
-#define NS_PER_S	   1000000000ull
-#define SLEEP_MAX_NS	   (NS_PER_S / 4) /* sleeps do not count the time of a suspension */
+#define SLEEP_MAX_NS	   (NSEC_PER_SEC / 4) /* sleeps do not count the time of a suspension */
 #define LAPSE_CHECK_NS	   (SLEEP_MAX_NS / 8)
-#define CLOSE_UNGRANTED_NS (NS_PER_S / 4)
-#define WAKING_SLEEP_NS	   (NS_PER_S / 1000) /* the thread's, while callers are being woken */
-#define WAKING_BUSY	   8u		     /* from this many, their requests are sent together */
+#define CLOSE_UNGRANTED_NS (NSEC_PER_SEC / 4)
+#define WAKING_SLEEP_NS	   NSEC_PER_MSEC /* the thread's, while callers are being woken */
+#define WAKING_BUSY	   8u		 /* from this many, their requests are sent together */
 
 /* How the application learns that a session, lock or observer has changed. */
 struct notice {
@@ -152,7 +152,7 @@ static uint64_t deadline_of(uint64_t timeout_ns)
 
 static struct timespec timespec_of(uint64_t ns)
 {
-	return (struct timespec) { (time_t)(ns / NS_PER_S), (long)(ns % NS_PER_S) };
+	return (struct timespec) { (time_t)(ns / NSEC_PER_SEC), (long)(ns % NSEC_PER_SEC) };
 }
 
 /* Returns false without waiting if the deadline has passed. It may wake up for no reason. */
@@ -164,7 +164,7 @@ static bool notice_wait(struct cairn_session *s, struct notice *n, uint64_t dead
 
 	if (now_ns >= deadline_ns)
 		return false;
-	timeout = timespec_of(min_u64(deadline_ns - now_ns, 60 * NS_PER_S));
+	timeout = timespec_of(min_u64(deadline_ns - now_ns, 60 * NSEC_PER_SEC));
 	n->waiters++;
 	unlock(s);
 	(void)syscall(SYS_futex, &n->changes, FUTEX_WAIT, changes, &timeout, NULL, 0);

@@ -7,6 +7,7 @@
 #include "dataplane/client/core/txn/txn_program.h"
 #include "dataplane/client/handle/client_priv.h"
 #include "dataplane/client/handle/direct.h"
+#include "replication/core/time_units.h"
 
 static void on_done(void *context, struct txn *t, uint64_t tag)
 {
@@ -33,7 +34,7 @@ static uint64_t unix_ms(void)
 	struct timespec now;
 
 	clock_gettime(CLOCK_REALTIME, &now);
-	return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
+	return (uint64_t)now.tv_sec * MSEC_PER_SEC + (uint64_t)now.tv_nsec / NSEC_PER_MSEC;
 }
 
 struct txn_client *client_coordinator(struct cairn *c)

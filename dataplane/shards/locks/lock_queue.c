@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "dataplane/shards/shards.h"
+#include "replication/core/time_units.h"
 #include "replication/replica_inspect.h"
 
 #define WAIT_RETRANSMITS 4u /* well before a client fails over */
-#define MS		 1000000ull
 
 static uint64_t wait_ns(const struct shards *s)
 {
@@ -107,7 +107,8 @@ static void add(struct shards *s, const struct client_addr *from, const struct w
 		const struct keyed_message *in, bool is_lock)
 {
 	struct lock_waiter *w = &s->lock_queue.waiters[s->lock_queue.waiter_count++];
-	uint64_t limit_ns = in->m.patience_ms != 0 ? (in->m.patience_ms - 1u) * MS / 4 : UINT64_MAX;
+	uint64_t limit_ns =
+		in->m.patience_ms != 0 ? (in->m.patience_ms - 1u) * NSEC_PER_MSEC / 4 : UINT64_MAX;
 
 	s->lock_queue.lock_count += is_lock;
 	w->header = *h;

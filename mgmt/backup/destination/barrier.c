@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "replication/core/base.h"
+#include "replication/core/time_units.h"
 
 static const char text[] =
 	"This is not a backup. The later backups here need cairnctl 0.6.0 or later.\n";
@@ -61,7 +62,7 @@ static void put(struct backup_store *s, uint64_t cluster, uint64_t next_ms)
 
 	if (fd < 0 || write(fd, text, BACKUP_BARRIER_BYTES) < 0)
 		feedback_no_memory();
-	barrier.named_s = max_u64(last->named_s + 1, first_ms / 1000);
+	barrier.named_s = max_u64(last->named_s + 1, first_ms / MSEC_PER_SEC);
 	barrier.bytes = BACKUP_BARRIER_BYTES;
 	(void)backup_store_put(s, backup_file_name(&barrier, name), fd);
 	close(fd);

@@ -8,6 +8,7 @@
 #include <time.h>
 
 #include "replication/core/base.h"
+#include "replication/core/time_units.h"
 
 #define FULL	"cairn-"
 #define SEGMENT "deltas-"
@@ -34,9 +35,9 @@ const char *backup_file_name(const struct backup_file *f, char out[BACKUP_NAME_B
 	const struct backup_segment segment = { f->cluster, f->is_legacy ? 0 : f->history,
 						.first = f->segment };
 	bool has_seconds = f->kind == BACKUP_FULL && f->is_legacy;
-	time_t seconds = (time_t)(has_seconds ? f->named_s : f->time_ms / 1000);
+	time_t seconds = (time_t)(has_seconds ? f->named_s : f->time_ms / MSEC_PER_SEC);
 	char date[24] = "", directory[BACKUP_NAME_BYTES];
-	unsigned ms = (unsigned)(f->time_ms % 1000);
+	unsigned ms = (unsigned)(f->time_ms % MSEC_PER_SEC);
 	struct tm tm = { 0 };
 
 	gmtime_r(&seconds, &tm);
@@ -92,7 +93,7 @@ static void parse_full(const char *at, struct backup_file *f)
 {
 	f->cluster = take_number(&at, 16);
 	if (f->is_legacy) {
-		f->named_s = f->time_ms / 1000;
+		f->named_s = f->time_ms / MSEC_PER_SEC;
 	} else {
 		f->history = take_number(&at, 16);
 		f->cut = take_number(&at, 10);
@@ -131,7 +132,7 @@ bool backup_file_parse(const char *name, uint64_t file_bytes, struct backup_file
 	f.is_legacy = *at++ != '.';
 	uint64_t ms = take_number(&at, 10);
 
-	f.time_ms = (uint64_t)timegm(&tm) * 1000 + (f.is_legacy ? 0 : ms);
+	f.time_ms = (uint64_t)timegm(&tm) * MSEC_PER_SEC + (f.is_legacy ? 0 : ms);
 	if (is_full)
 		parse_full(at, &f);
 	else
@@ -318,13 +319,14 @@ uint64_t backup_catalog_count(const struct backup_catalog *c, uint64_t cluster)
 
 void backup_catalog_place(const struct backup_catalog *c, struct backup_file *full)
 {
-	full->named_s = full->is_legacy ? full->time_ms / 1000 : 0;
+	full->named_s = full->is_legacy ? full->time_ms / MSEC_PER_SEC : 0;
 	for (const struct backup_file *f = c->files; f < c->files + c->count; f++) {
 		if (f->kind != BACKUP_FULL)
 			continue;
 		if (!full->is_legacy && f->order >= full->time_ms + full->lead_ms)
 			full->lead_ms = f->order + 1 - full->time_ms;
-		if (full->is_legacy && f->named_s * 1000 < full->time_ms + BACKUP_DATE_ERROR_MS)
+		if (full->is_legacy &&
+		    f->named_s * MSEC_PER_SEC < full->time_ms + BACKUP_DATE_ERROR_MS)
 			full->named_s = max_u64(full->named_s, f->named_s + 1);
 	}
 }

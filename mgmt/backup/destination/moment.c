@@ -8,19 +8,20 @@
 #include <time.h>
 
 #include "replication/core/base.h"
+#include "replication/core/time_units.h"
 
 #define DIGITS	 "0123456789"
 #define CAPITALS "ABCDEFGHIJKLMNOPQRSTUVWXYZ"
 
 const char *backup_moment_text(uint64_t ms, char out[BACKUP_MOMENT_BYTES])
 {
-	time_t seconds = (time_t)(ms / 1000);
+	time_t seconds = (time_t)(ms / MSEC_PER_SEC);
 	struct tm tm = { 0 };
 
 	gmtime_r(&seconds, &tm);
 	size_t at = strftime(out, BACKUP_MOMENT_BYTES, "%Y-%m-%dT%H:%M:%S", &tm);
 
-	snprintf(out + at, BACKUP_MOMENT_BYTES - at, ".%03uZ", (unsigned)(ms % 1000));
+	snprintf(out + at, BACKUP_MOMENT_BYTES - at, ".%03uZ", (unsigned)(ms % MSEC_PER_SEC));
 	return out;
 }
 
@@ -65,9 +66,9 @@ static uint64_t take_unit_s(const char **at)
 		uint64_t seconds;
 		const char *names[5];
 	} units[] = { { 1, { "s", "sec", "secs", "second", "seconds" } },
-		      { 60, { "m", "min", "mins", "minute", "minutes" } },
-		      { 3600, { "h", "hr", "hrs", "hour", "hours" } },
-		      { 86400, { "d", "day", "days" } },
+		      { SEC_PER_MIN, { "m", "min", "mins", "minute", "minutes" } },
+		      { SEC_PER_HOUR, { "h", "hr", "hrs", "hour", "hours" } },
+		      { SEC_PER_DAY, { "d", "day", "days" } },
 		      { 604800, { "w", "week", "weeks" } } };
 
 	*at += strspn(*at, " ");
@@ -86,7 +87,7 @@ static bool parse_age(const char *at, uint64_t now_ms, uint64_t *ret_ms)
 	take(&at, "-");
 	do {
 		size_t digits = strspn(at, DIGITS);
-		uint64_t ms = strtoull(at, NULL, 10) * 1000;
+		uint64_t ms = strtoull(at, NULL, 10) * MSEC_PER_SEC;
 
 		at += digits;
 		ms += take_fraction_ms(&at);
@@ -108,7 +109,7 @@ static bool parse_unix(const char *at, uint64_t *ret_ms)
 	*ret_ms = strtoull(at, NULL, 10);
 	at += digits;
 	if (digits == 10)
-		*ret_ms = *ret_ms * 1000 + take_fraction_ms(&at);
+		*ret_ms = *ret_ms * MSEC_PER_SEC + take_fraction_ms(&at);
 	return !*at && (digits == 10 || digits == 13);
 }
 
@@ -147,7 +148,7 @@ static void set_year(struct tm *tm, time_t now_s)
 {
 	struct tm now, given = *tm;
 
-	now_s += 2 * 86400;
+	now_s += 2 * SEC_PER_DAY;
 	gmtime_r(&now_s, &now);
 	given.tm_year = now.tm_year;
 	tm->tm_year = now.tm_year - (timegm(&given) > now_s);
@@ -190,13 +191,13 @@ static bool parse_date(const char *at, uint64_t now_ms, uint64_t *ret_ms)
 	bool has_zone = take_zone(&at, &tm);
 
 	if (tm.tm_mday == 0 && has_time)
-		set_day(&tm, (time_t)(now_ms / 1000), has_zone, is_yesterday);
+		set_day(&tm, (time_t)(now_ms / MSEC_PER_SEC), has_zone, is_yesterday);
 	if (tm.tm_year == 0 && !take_format(&at, " %Y", &tm))
-		set_year(&tm, (time_t)(now_ms / 1000));
+		set_year(&tm, (time_t)(now_ms / MSEC_PER_SEC));
 	const struct tm given = tm;
 	time_t seconds = has_zone ? timegm(&tm) - given.tm_gmtoff : mktime(&tm);
 
-	*ret_ms = (uint64_t)seconds * 1000 + ms;
+	*ret_ms = (uint64_t)seconds * MSEC_PER_SEC + ms;
 	return !*at && seconds >= 0 && tm.tm_mday == given.tm_mday &&
 	       (given.tm_isdst >= 0 || occurs_once(&given));
 }

@@ -2,6 +2,7 @@
 #include "mgmt/backup/destination/plan.h"
 
 #include "replication/core/base.h"
+#include "replication/core/time_units.h"
 
 /* A schedule stores a state at least daily, so a longer step is taken for a jump of the clocks. */
 #define STEP_MAX_MS (36 * 3600000ull)
@@ -27,8 +28,8 @@ static const struct backup_file *next_state(const struct backup_catalog *c,
 static uint64_t listed_ms(const struct backup_file *f)
 {
 	return f->is_legacy && f->kind == BACKUP_FULL && f->history == 0
-		       ? f->named_s * 1000
-		       : (f->time_ms + 999) / 1000 * 1000;
+		       ? f->named_s * MSEC_PER_SEC
+		       : (f->time_ms + MSEC_PER_SEC - 1) / MSEC_PER_SEC * MSEC_PER_SEC;
 }
 
 static const struct backup_file *find_exact(const struct backup_catalog *c, uint64_t cluster,

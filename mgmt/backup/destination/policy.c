@@ -2,6 +2,7 @@
 #include "mgmt/backup/destination/policy.h"
 
 #include "replication/core/base.h"
+#include "replication/core/time_units.h"
 
 #define REPAIR_MS 5000u
 
@@ -41,12 +42,13 @@ static bool has_clock_gone_back(const struct backup_catalog *c, const struct bac
 bool backup_policy_is_due(const struct backup_catalog *c, const struct backup_policy *p)
 {
 	const struct backup_file *newest = backup_policy_newest(c, p);
-	uint64_t now_s = p->now_ms / 1000, every_s = max_u64(p->every_s, 1);
+	uint64_t now_s = p->now_ms / MSEC_PER_SEC, every_s = max_u64(p->every_s, 1);
 	uint64_t due_s = now_s - min_u64((now_s + every_s - p->at_s % every_s) % every_s, now_s);
 
-	if (is_past(p->requested_s * 1000, p))
+	if (is_past(p->requested_s * MSEC_PER_SEC, p))
 		due_s = max_u64(due_s, p->requested_s);
-	return !newest || newest->time_ms < due_s * 1000 || has_clock_gone_back(c, p, newest);
+	return !newest || newest->time_ms < due_s * MSEC_PER_SEC ||
+	       has_clock_gone_back(c, p, newest);
 }
 
 bool backup_policy_may_repair(const struct backup_catalog *c, const struct backup_policy *p,
@@ -61,9 +63,9 @@ bool backup_policy_may_repair(const struct backup_catalog *c, const struct backu
 
 		previous = backup_file_is_base(f) ? f->history : previous;
 		if ((is_repeated && f->history != history) || !is_past(f->time_ms, p) ||
-		    f->time_ms + p->every_s * 1000 < p->now_ms)
+		    f->time_ms + p->every_s * MSEC_PER_SEC < p->now_ms)
 			continue;
-		wait_ms = min_u64(2 * wait_ms, p->every_s * 1000 / 8);
+		wait_ms = min_u64(2 * wait_ms, p->every_s * MSEC_PER_SEC / 8);
 		last_ms = max_u64(last_ms, f->time_ms);
 	}
 	return p->now_ms >= last_ms + wait_ms;
@@ -107,7 +109,7 @@ static struct backup_file *find_boundary(const struct backup_catalog *c,
 			continue;
 		age_ms += min_u64(later_ms - min_u64(later_ms, f->time_ms), p->every_s * 1500);
 		later_ms = min_u64(later_ms, f->time_ms);
-		if (++count >= p->keep && age_ms >= p->period_s * 1000) /* X-PERIOD */
+		if (++count >= p->keep && age_ms >= p->period_s * MSEC_PER_SEC) /* X-PERIOD */
 			return f;
 	}
 	return NULL;
@@ -157,7 +159,7 @@ const struct backup_file *backup_policy_mark_obsolete(struct backup_catalog *c,
 			/* The backup after a loss remains too, and marks the end of the deltas. */
 			bool follows_loss = is_in_loss;
 			bool is_recent = f->time_ms <= p->now_ms &&
-					 f->time_ms + p->period_s * 1000 > p->now_ms;
+					 f->time_ms + p->period_s * MSEC_PER_SEC > p->now_ms;
 
 			is_in_loss = precedes_loss(f, boundary, p);
 			keeps_deltas = is_in_loss || is_recent || f >= oldest;

@@ -17,6 +17,7 @@
 #include "mgmt/backup/destination/retention.h"
 #include "mgmt/backup/file/crypt.h"
 #include "mgmt/common/error_id.h"
+#include "replication/core/time_units.h"
 
 #define TIME(ms)      backup_moment_text(ms, (char[BACKUP_MOMENT_BYTES]) { 0 })
 #define PATH(f, file) backup_store_path(&(f)->store, (file)->name, (char[PATH_MAX]) { 0 })
@@ -361,7 +362,7 @@ static int conclude(struct fetch *f, struct backup_fetched *ret)
 	if (until_ms != BACKUP_LATEST && until_ms > ms)
 		feedback_note(f->feedback,
 			      "using the state as of %s, %.1f s before the requested time",
-			      TIME(ms), (double)(until_ms - ms) / 1000);
+			      TIME(ms), (double)(until_ms - ms) / MSEC_PER_SEC);
 	else
 		feedback_note(f->feedback, "using the state as of %s", TIME(ms));
 	if (has_shrunk)

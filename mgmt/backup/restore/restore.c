@@ -19,6 +19,7 @@
 #include "mgmt/kv/redis_users.h"
 #include "replication/core/base.h"
 #include "replication/core/expiry/lease_record.h"
+#include "replication/core/time_units.h"
 
 #define NAMED_MAX  10u
 #define LISTED_MAX 1000u /* see count_data() */
@@ -236,9 +237,9 @@ static bool restore_next(void *user, struct kv_record *record)
 		return false;
 	}
 	re->in_flight++;
-	record->ttl_ns = min_u64(ttl_ms, CAIRN_TIME_MAX / 1000000) * 1000000;
+	record->ttl_ns = min_u64(ttl_ms, CAIRN_TIME_MAX / NSEC_PER_MSEC) * NSEC_PER_MSEC;
 	if (lease_is_mark(r.expires_ms))
-		record->ttl_ns = r.expires_ms * 1000000;
+		record->ttl_ns = r.expires_ms * NSEC_PER_MSEC;
 	if (re->force && !restore_stream_is_cancelled(&re->streamed,
 						      (struct cairn_bytes) { r.key, r.key_bytes }))
 		record->expected = existing_keys_version(

@@ -10,9 +10,9 @@
 #include "mgmt/kv/kv_signal.h"
 #include "mgmt/os/clock.h"
 #include "replication/core/expiry/lease_record.h"
+#include "replication/core/time_units.h"
 
-#define NS_PER_MS 1000000u
-#define RETRY_MS  20u
+#define RETRY_MS 20u
 
 struct restore_marked {
 	uint64_t mark;
@@ -102,7 +102,7 @@ int restore_leases_next(struct restore_leases *l, struct kv_record *record)
 	if (!kv_record_set(record, 0, (struct cairn_bytes) { key, sizeof(key) },
 			   is_timer ? (struct cairn_bytes) { 0 } : list))
 		return -ENOMEM;
-	record->ttl_ns = (is_timer ? LEASE_METER_MS : lease_mark(id)) * NS_PER_MS;
+	record->ttl_ns = (is_timer ? LEASE_METER_MS : lease_mark(id)) * NSEC_PER_MSEC;
 	return 1;
 }
 
@@ -157,7 +157,7 @@ static enum cairn_status settle_key(struct restore_leases *l, struct cairn *c,
 	if (lease->key_count != 0 &&
 	    bsearch(&key, lease->keys, lease->key_count, sizeof(key), compare_keys))
 		return CAIRN_OK;
-	if (cairn_ttl(c, key, &r) != CAIRN_OK || (uint64_t)r.number != m->mark * NS_PER_MS)
+	if (cairn_ttl(c, key, &r) != CAIRN_OK || (uint64_t)r.number != m->mark * NSEC_PER_MSEC)
 		return r.status == CAIRN_NOT_FOUND ? CAIRN_OK : r.status;
 	status = lease->id != 0 ? attach(c, lease->id, key, r.version) : CAIRN_NOT_FOUND;
 	if (status == CAIRN_OK || is_temporary(status))

@@ -22,6 +22,7 @@
 #include "mgmt/common/machine.h"
 #include "mgmt/os/clock.h"
 #include "replication/core/crc.h"
+#include "replication/core/time_units.h"
 
 #define STEP_MS	       50u
 #define HEARTBEAT_MS   500u
@@ -325,7 +326,8 @@ static void consume(struct recorder *r)
 		clock_sleep_ms(STEP_MS);
 	while (r->watcher && clock_now_ms() < end_ms) {
 		const struct cairn_event *e;
-		enum cairn_status status = cairn_watch_next(r->watcher, STEP_MS * 1000000ull, &e);
+		enum cairn_status status =
+			cairn_watch_next(r->watcher, STEP_MS * NSEC_PER_MSEC, &e);
 
 		if (status == CAIRN_OK && e->kind != CAIRN_EVENT_SYNCED) {
 			on_state(r, e);
@@ -344,7 +346,7 @@ static void consume(struct recorder *r)
 static bool is_cut_due(const struct recorder *r, uint64_t now_ms)
 {
 	return r->cut_ms == 0 || r->shared.wanted > r->shared.current ||
-	       now_ms >= r->cut_ms + ask_number(r->schedule, "continuous_s") * 1000;
+	       now_ms >= r->cut_ms + ask_number(r->schedule, "continuous_s") * MSEC_PER_SEC;
 }
 
 static void advance(struct recorder *r)
@@ -416,7 +418,7 @@ static void report(const struct recorder *r)
 	json_t *line =
 		json_pack("{s:s, s:I, s:I, s:I, s:o*}", "role", role, "history",
 			  (json_int_t)r->shared.history, "cut_ms", (json_int_t)r->shared.current_ms,
-			  "pause_us", (json_int_t)(r->pause_ns / 1000), "trouble",
+			  "pause_us", (json_int_t)(r->pause_ns / NSEC_PER_USEC), "trouble",
 			  json_string(r->upload.failures != 0 ? r->upload.error : r->trouble));
 
 	r->report(line);

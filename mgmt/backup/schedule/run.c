@@ -12,9 +12,10 @@
 #include "mgmt/common/backup_clock.h"
 #include "mgmt/common/error_id.h"
 #include "mgmt/os/clock.h"
+#include "replication/core/time_units.h"
 
 #define LOCK_NAME   ".redis/backups"
-#define LOCK_TTL_NS 10000000000ull
+#define LOCK_TTL_NS (10 * NSEC_PER_SEC)
 #define ANCHOR_TEXT "This file's name links a full backup to the deltas after it.\n"
 
 struct run {
@@ -91,7 +92,7 @@ static void choose_segments(struct run *r, bool is_thorough)
 		first = end == 0 || g->first <= from.cut ? i : first;
 		end = i + 1;
 	}
-	size_t sample = first + clock_now_ns() / 1000 % max_u64(end - first, 1);
+	size_t sample = first + clock_now_ns() / NSEC_PER_USEC % max_u64(end - first, 1);
 
 	for (size_t i = first - (is_thorough && first != 0); i < end; i++) {
 		struct backup_segment *g = &s->segments[i];
@@ -152,7 +153,8 @@ static void report(const struct run *r, bool is_busy)
 	bool is_snapshot = newest && !backup_file_is_no_snapshot(newest);
 	json_t *state = json_pack(
 		"{s:I, s:s*, s:o*, s:b}", "newest_s",
-		(json_int_t)(!newest ? 0 : max_u64(newest->time_ms / 1000, newest->named_s)),
+		(json_int_t)(!newest ? 0
+				     : max_u64(newest->time_ms / MSEC_PER_SEC, newest->named_s)),
 		"newest", newest ? newest->name : NULL, "snapshot",
 		newest && !newest->is_legacy ? json_boolean(is_snapshot) : NULL, "busy",
 		is_busy || (r->client && !holds(r)));
@@ -239,7 +241,7 @@ static int store(struct run *r, struct backup_file *full, int fd, char name[BACK
 static int take(struct run *r, char name[BACKUP_NAME_BYTES])
 {
 	const struct backup_run_options *o = r->options;
-	uint64_t requested_ms = ask_number(o->schedule, "requested_s") * 1000,
+	uint64_t requested_ms = ask_number(o->schedule, "requested_s") * MSEC_PER_SEC,
 		 now_ms = backup_clock_ms();
 	struct backup_file full;
 	int fd;

@@ -19,10 +19,11 @@
 #include "mgmt/kv/kv_record.h"
 #include "mgmt/kv/kv_scan.h"
 #include "mgmt/kv/kv_ttl.h"
+#include "replication/core/time_units.h"
 #include "replication/core/types.h"
 
-#define CREDIT_NS 2000000ull /* burst allowance of the rate limit */
-#define MARK_SEEN 1ull	     /* flag in a key's mark: the key still exists */
+#define CREDIT_NS (2 * NSEC_PER_MSEC) /* burst allowance of the rate limit */
+#define MARK_SEEN 1ull		      /* flag in a key's mark: the key still exists */
 
 struct backup {
 	const struct backup_take_options *options;
@@ -116,7 +117,7 @@ static void pace(struct backup *b, uint64_t bytes)
 	if (b->options->rate == 0 || (b->log && backup_log_is_urgent(b->log)))
 		return;
 	b->pipe.due_ns =
-		max_u64(b->pipe.due_ns, now - CREDIT_NS) + bytes * 1000000000 / b->options->rate;
+		max_u64(b->pipe.due_ns, now - CREDIT_NS) + bytes * NSEC_PER_SEC / b->options->rate;
 }
 
 static bool backup_next_key(void *user, struct kv_record *record)

@@ -12,19 +12,20 @@
 #include "mgmt/os/clock.h"
 #include "replication/core/crc.h"
 #include "replication/core/expiry/lease_record.h"
+#include "replication/core/time_units.h"
 
-#define NS_PER_MS	1000000u
-#define WAIT_NS		1000000000ull
+#define WAIT_NS		NSEC_PER_SEC
 #define UNPAUSED_ROUNDS 3u /* read most keys before transactions are paused */
 #define CUT_ATTEMPTS	7u
 #define REST_MS		50u
 #define CUT_RESCANS	8u
 #define EXTRA_NAMES	(1u << 20)
 #define RESCANS_MAX	20u
-#define SPOOL_SHARE	40u	     /* the scan spools while more than 1 byte in 40 is deferred */
-#define BLOCKED_MAX_NS	100000000ull /* a round that waits longer for the output stops pausing */
-#define EXACT_FLUSHES	8u	     /* later ones do not read the journal */
-#define OVERFLOW_FACTOR 8u	     /* of the size of the data, at which the backup gives up */
+#define SPOOL_SHARE	40u /* the scan spools while more than 1 byte in 40 is deferred */
+/* A round that waits longer for the output stops pausing. */
+#define BLOCKED_MAX_NS	(100 * NSEC_PER_MSEC)
+#define EXACT_FLUSHES	8u /* later ones do not read the journal */
+#define OVERFLOW_FACTOR 8u /* of the size of the data, at which the backup gives up */
 #define OVERFLOW_EXTRA	(16u << 20)
 
 #define NO_SNAPSHOT "so this backup " BACKUP_NO_SNAPSHOT
@@ -53,7 +54,7 @@ struct backup_record backup_txns_record(const struct cairn_event *state)
 		.version = state->version.number,
 		.writer = writer_make((uint8_t)state->version.node, state->version.incarnation),
 		.value_crc = crc32c(state->value.data, state->value.bytes),
-		.expires_ms = expiry_of(state->ttl_ns / NS_PER_MS),
+		.expires_ms = expiry_of(state->ttl_ns / NSEC_PER_MSEC),
 		.key = state->key.data,
 		.value = state->value.data,
 	};

@@ -14,6 +14,7 @@
 #include "mgmt/cli/user.h"
 #include "mgmt/common/error_id.h"
 #include "mgmt/kv/kv_signal.h"
+#include "replication/core/time_units.h"
 
 static struct backup_output output; /* static because the signal handler deletes the file */
 
@@ -93,7 +94,7 @@ static void print_result(const struct backup_take_result *r)
 			    " corrections for keys that changed during the backup",
 			    r->reread, r->end.corrected);
 	if (r->paused_ns != 0)
-		output_note("writes were paused for %.1f ms", (double)r->paused_ns / 1e6);
+		output_note("writes were paused for %.1f ms", (double)r->paused_ns / NSEC_PER_MSEC);
 	if (r->spool_bytes != 0)
 		output_note(
 			"the backup is larger than necessary, because the changed values did not "

@@ -18,6 +18,7 @@
 #include "mgmt/common/error_id.h"
 #include "mgmt/hosted/hosted_catalog.h"
 #include "mgmt/kv/log/log_access.h"
+#include "replication/core/time_units.h"
 
 struct contents {
 	json_int_t keys;
@@ -31,8 +32,8 @@ static const char *time_text(uint64_t ms)
 	char text[BACKUP_MOMENT_BYTES];
 
 	backup_moment_text(ms, text);
-	return ms % 1000 != 0 ? pool_text("%s", text)
-			      : pool_text("%.*sZ", (int)strcspn(text, "."), text);
+	return ms % MSEC_PER_SEC != 0 ? pool_text("%s", text)
+				      : pool_text("%.*sZ", (int)strcspn(text, "."), text);
 }
 
 /* A node must not choose rclone's options on this machine, which a connection string could. */
@@ -115,7 +116,8 @@ static bool read_export(const char *path, struct backup_file *ret)
 					      .is_snapshot = r.end.label.is_snapshot,
 					      .is_complete = is_complete,
 					      .cluster = r.head.cluster,
-					      .time_ms = r.head.begun_ms / 1000 * 1000,
+					      .time_ms =
+						      r.head.begun_ms / MSEC_PER_SEC * MSEC_PER_SEC,
 					      .keys = keys - min_u64(keys, r.end.corrected),
 					      .bytes = (uint64_t)st.st_size,
 					      .is_held = is_complete };
@@ -275,9 +277,11 @@ static int print_contents(const struct ctl_call *call, const struct backup_link 
 	const struct backup_fetched *fetched = backup_argument_fetched();
 	const struct backup_head *head = &file->head;
 	const char *cluster = pool_text("%016" PRIx64, head->cluster);
-	const char *time = time_text(fetched->time_ms != 0 ? fetched->time_ms
-				     : fetched->fd >= 0 ? (file->end.ended_ms + 999) / 1000 * 1000
-							: head->begun_ms / 1000 * 1000);
+	const char *time =
+		time_text(fetched->time_ms != 0 ? fetched->time_ms
+			  : fetched->fd >= 0	? (file->end.ended_ms + MSEC_PER_SEC - 1) /
+						       MSEC_PER_SEC * MSEC_PER_SEC
+					     : head->begun_ms / MSEC_PER_SEC * MSEC_PER_SEC);
 	bool is_known = file->end.label.exists || !head->has_open_logs;
 
 	if (call->format == CTL_JSON)

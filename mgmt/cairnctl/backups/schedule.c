@@ -20,6 +20,7 @@
 #include "mgmt/os/file.h"
 #include "mgmt/os/waiter.h"
 #include "mgmt/shared/shared_config.h"
+#include "replication/core/time_units.h"
 
 #define SHARE_CACHE_MS 6000u /* for which a client of a share may not see a new file */
 
@@ -316,7 +317,7 @@ static int schedule_locally(const struct ctl_call *call, const char *config, jso
 			   has_same(previous, schedule, "destination") &&
 					   has_same(previous, schedule, "recipients")
 				   ? ask_number(previous, "requested_s")
-				   : clock_unix_ms() / 1000);
+				   : clock_unix_ms() / MSEC_PER_SEC);
 	struct file_options options = { .mode = 0600, .temporary = pool_text("%s.new", path) };
 
 	rc = access(config, F_OK) < 0 ? -errno : 0;

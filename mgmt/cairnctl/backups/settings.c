@@ -14,9 +14,8 @@
 #include "mgmt/cli/user.h"
 #include "mgmt/common/error_id.h"
 #include "mgmt/os/saved_text.h"
+#include "replication/core/time_units.h"
 
-#define SECOND_NS    1000000000ull
-#define DAY_S	     86400u
 #define AT_DEFAULT_S 7200u
 #define KEEP_DEFAULT 7u
 
@@ -60,18 +59,20 @@ static uint64_t stored(const json_t *previous, const char *name, uint64_t usual)
 static int read_times(const struct ctl_call *call, const json_t *previous, json_t *schedule)
 {
 	const char *at = args_option(call, "at");
-	uint64_t every_ns = stored(previous, "every_s", DAY_S) * SECOND_NS;
+	uint64_t every_ns = stored(previous, "every_s", SEC_PER_DAY) * NSEC_PER_SEC;
 	struct tm tm = { 0 };
 	const char *rest = at ? strptime(at, "%H:%M", &tm) : "";
-	int rc = args_duration(call, "every", (struct ctl_range) { SECOND_NS, DAY_S * SECOND_NS },
+	int rc = args_duration(call, "every",
+			       (struct ctl_range) { NSEC_PER_SEC, SEC_PER_DAY * NSEC_PER_SEC },
 			       &every_ns);
 
 	if (!rc && (!rest || *rest))
 		return output_fail(CTL_EXIT_USAGE, ERROR_VALUE_INVALID, NULL,
 				   "--at '%s': expected a time in UTC, from 00:00 to 23:59", at);
-	backups_set_number(schedule, "every_s", every_ns / SECOND_NS);
+	backups_set_number(schedule, "every_s", every_ns / NSEC_PER_SEC);
 	backups_set_number(schedule, "at_s",
-			   at ? (uint64_t)tm.tm_hour * 3600 + (uint64_t)tm.tm_min * 60
+			   at ? (uint64_t)tm.tm_hour * SEC_PER_HOUR +
+					   (uint64_t)tm.tm_min * SEC_PER_MIN
 			      : stored(previous, "at_s", AT_DEFAULT_S));
 	return rc;
 }
@@ -86,11 +87,11 @@ static int read_continuous(const struct ctl_call *call, json_t *schedule)
 	json_object_del(schedule, "continuous_s");
 	if (strcmp(text, "off") == 0 || strcmp(text, "0") == 0)
 		return CTL_EXIT_OK;
-	if (!args_time(text, &ns) || ns < SECOND_NS || ns > 3600 * SECOND_NS)
+	if (!args_time(text, &ns) || ns < NSEC_PER_SEC || ns > SEC_PER_HOUR * NSEC_PER_SEC)
 		return output_fail(CTL_EXIT_USAGE, ERROR_VALUE_INVALID, NULL,
 				   "--continuous '%s': expected an interval from 1s to 1h, or off",
 				   text);
-	backups_set_number(schedule, "continuous_s", ns / SECOND_NS);
+	backups_set_number(schedule, "continuous_s", ns / NSEC_PER_SEC);
 	return CTL_EXIT_OK;
 }
 

@@ -11,6 +11,7 @@
 #include "mgmt/common/error_id.h"
 #include "mgmt/kv/kv_signal.h"
 #include "mgmt/os/clock.h"
+#include "replication/core/time_units.h"
 
 #define WARMUP_MS 500u
 #define WORDS_MAX 32u
@@ -34,7 +35,7 @@ static void start_client(const struct report *r, size_t index, const char *const
 		option("seed", index + 1),
 		option("keys", r->keys / r->client_count),
 		option("value", r->value_bytes),
-		pool_text("--warmup=%g", WARMUP_MS / 1e3),
+		pool_text("--warmup=%g", (double)WARMUP_MS / MSEC_PER_SEC),
 	};
 	size_t n = 0;
 
@@ -181,7 +182,7 @@ static void start_load(const struct report *r, const char *op, double rate, uint
 		option("secs", secs),
 		option("threads", r->threads),
 		pool_text("--rate=%.2f", rate / (double)r->client_count),
-		pool_text("--start-after=%.3f", (double)r->startup_ms / 1e3),
+		pool_text("--start-after=%.3f", (double)r->startup_ms / MSEC_PER_SEC),
 		NULL,
 	};
 
@@ -209,7 +210,7 @@ static int measure_step(struct report *r, const char *op, json_t *step)
  */
 static int diagnose(struct report *r, const char *op, json_t *step)
 {
-	uint64_t secs = (REPORT_OBSERVE_MS + 10 * r->query_ms) / 1000 + 2;
+	uint64_t secs = (REPORT_OBSERVE_MS + 10 * r->query_ms) / MSEC_PER_SEC + 2;
 	struct process children[REPORT_CLIENTS_MAX];
 	int rc = CTL_EXIT_OK;
 
@@ -231,7 +232,7 @@ static int diagnose(struct report *r, const char *op, json_t *step)
 			json_object_set_new(step, "observation_ended_early", json_true());
 			break;
 		}
-		if (took_ms <= 1000 * secs)
+		if (took_ms <= MSEC_PER_SEC * secs)
 			json_object_update(step, seen);
 		secs = took_ms / 500 + 1;
 		if (report_lost_member(r))

@@ -11,6 +11,7 @@
 #include "mgmt/common/problem.h"
 #include "mgmt/formats/kv_text.h"
 #include "mgmt/os/waiter.h"
+#include "replication/core/time_units.h"
 #include "replication/core/types.h"
 
 #define ANSWER_MS   5000u
@@ -337,7 +338,8 @@ int cluster_verify(const struct ctl_call *call)
 	json_t *sockets, *answers;
 	const json_t *node;
 	uint32_t answered;
-	int rc = args_duration(call, "timeout", (struct ctl_range) { 1000000, 86400000000000ull },
+	int rc = args_duration(call, "timeout",
+			       (struct ctl_range) { NSEC_PER_MSEC, SEC_PER_DAY * NSEC_PER_SEC },
 			       &timeout_ns);
 
 	if (rc == 0)
@@ -348,8 +350,8 @@ int cluster_verify(const struct ctl_call *call)
 	json_decref(sockets);
 	node = choose_node(answers);
 	run.socket = ask_text(node, "socket", "");
-	run.waiter =
-		waiter_start(timeout_ns ? timeout_ns / 1000000 : WAITER_FOREVER, WAITER_BACKOFF);
+	run.waiter = waiter_start(timeout_ns ? timeout_ns / NSEC_PER_MSEC : WAITER_FOREVER,
+				  WAITER_BACKOFF);
 	rc = node ? run_to_end(&run) : ask_fail_silent(call);
 	if (rc == 0)
 		rc = report_all(call, &run, json_object_get(node, CTL_FIELD_HOSTED) != NULL);

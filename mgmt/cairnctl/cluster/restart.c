@@ -12,10 +12,11 @@
 #include "mgmt/common/problem.h"
 #include "mgmt/kv/kv_signal.h"
 #include "mgmt/os/waiter.h"
+#include "replication/core/time_units.h"
 #include "replication/core/types.h"
 
 #define ANSWER_MS 3000u
-#define WAIT_NS	  600000000000ull
+#define WAIT_NS	  (600 * NSEC_PER_SEC)
 #define LAG_MAX	  4096u /* a Raft follower that lags by more updates is not caught up */
 
 void restart_refresh(struct restart *r)
@@ -338,7 +339,7 @@ static int restart_one(struct restart *r, uint64_t node)
 	json_decref(before);
 	if (!rc)
 		output_note("%s: healthy after %.1f s", name,
-			    (double)(clock_now_ms() - began_ms) / 1000);
+			    (double)(clock_now_ms() - began_ms) / MSEC_PER_SEC);
 	return rc;
 }
 
@@ -379,10 +380,11 @@ int restart_all(struct restart *r)
 int restart_open(const struct ctl_call *call, struct restart *r)
 {
 	uint64_t wait_ns = WAIT_NS;
-	int rc = args_duration(call, "wait", (struct ctl_range) { 1000000, 86400000000000ull },
+	int rc = args_duration(call, "wait",
+			       (struct ctl_range) { NSEC_PER_MSEC, SEC_PER_DAY * NSEC_PER_SEC },
 			       &wait_ns);
 
-	*r = (struct restart) { .wait_ms = wait_ns / 1000000,
+	*r = (struct restart) { .wait_ms = wait_ns / NSEC_PER_MSEC,
 				.force = args_option(call, "force") != NULL,
 				.nodes = UINT32_MAX };
 	restart_lock_init(&r->lock);

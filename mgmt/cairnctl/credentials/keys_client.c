@@ -12,6 +12,7 @@
 #include "mgmt/cli/user.h"
 #include "mgmt/common/error_id.h"
 #include "mgmt/os/waiter.h"
+#include "replication/core/time_units.h"
 
 #define CREDENTIAL_PATH_BYTES (PATH_MAX + KEYRING_NAME_BYTES + 8)
 
@@ -324,7 +325,7 @@ static const json_t *old_use(const json_t *answers, const struct credential *c)
 static json_t *describe_use(const struct key_edit *e, const json_t *use)
 {
 	const char *address = ask_text(use, "address", "");
-	uint64_t age_s = ask_number(use, "age_ms") / 1000;
+	uint64_t age_s = ask_number(use, "age_ms") / MSEC_PER_SEC;
 
 	if (!use)
 		return json_null();
@@ -519,7 +520,7 @@ int keys_client_drop_previous(struct key_edit *e, const char *name)
 		else if (use)
 			output_note("warning: %s used the previous secret of '%s' %" PRIu64
 				    " s ago",
-				    address, c->name, ask_number(use, "age_ms") / 1000);
+				    address, c->name, ask_number(use, "age_ms") / MSEC_PER_SEC);
 	}
 	json_decref(answers);
 	return rc;

@@ -11,8 +11,9 @@
 #include "mgmt/kv/kv_pipe.h"
 #include "mgmt/kv/kv_signal.h"
 #include "mgmt/os/waiter.h"
+#include "replication/core/time_units.h"
 
-#define WAIT_NS	       600000000000ull
+#define WAIT_NS	       (600 * NSEC_PER_SEC)
 #define OPERATIONS_MAX 64u
 #define STALL_MS       60000u /* without progress in the log */
 #define ATTEMPTS_MAX   20u
@@ -90,12 +91,13 @@ int manager_open(struct manager *m, const struct ctl_call *call)
 int manager_open_named(struct manager *m, const struct ctl_call *call, const char *name)
 {
 	uint64_t wait_ns = WAIT_NS;
-	int rc = args_duration(call, "wait", (struct ctl_range) { 0, 86400000000000ull }, &wait_ns);
+	int rc = args_duration(call, "wait", (struct ctl_range) { 0, SEC_PER_DAY * NSEC_PER_SEC },
+			       &wait_ns);
 
 	*m = (struct manager) { .call = call,
 				.name = name,
 				.began_ms = clock_now_ms(),
-				.wait_ms = wait_ns / 1000000,
+				.wait_ms = wait_ns / NSEC_PER_MSEC,
 				.force = args_option(call, "force") != NULL };
 	if (!rc && m->name && !hosted_name_is_valid(m->name))
 		rc = output_fail(
@@ -305,7 +307,7 @@ int manager_open_log(struct manager *m, enum cairn_log_from from, struct cairn_l
 						   .application = HOSTED_APPLICATION,
 						   .from = from,
 						   .create = from != CAIRN_LOG_FROM_NOWHERE };
-	uint64_t end_ms = clock_now_ms() + m->target.timeout_ns / 1000000;
+	uint64_t end_ms = clock_now_ms() + m->target.timeout_ns / NSEC_PER_MSEC;
 	const struct cairn_log_event *event;
 	struct cairn_log *log = NULL;
 	enum cairn_status status = cairn_log_open(m->target.client, &options, &log);
@@ -413,7 +415,7 @@ static int delete_keys(struct manager *m, struct cairn_log *log, uint64_t id)
 
 		if (rc || !is_deleting(m, id))
 			return rc;
-		status = cairn_log_delete(log, max_u64(m->wait_ms, 60000) * 1000000);
+		status = cairn_log_delete(log, max_u64(m->wait_ms, 60000) * NSEC_PER_MSEC);
 	} while (status == CAIRN_CONFLICT);
 	if (status == CAIRN_OK)
 		status = delete_pins(m);

@@ -11,8 +11,9 @@
 #include "mgmt/cli/ask.h"
 #include "mgmt/cli/members.h"
 #include "mgmt/os/clock.h"
+#include "replication/core/time_units.h"
 
-#define WATCH_NS    1000000000u
+#define WATCH_NS    NSEC_PER_SEC
 #define FEW_RECORDS 5u /* fewer may be internal records rather than client writes */
 #define STAGE	    "STAGE"
 
@@ -284,7 +285,7 @@ static int print_json(const struct measurement *l)
 static const char *time_text(uint64_t us, char out[24])
 {
 	snprintf(out, 24, us < 10000 ? "%" PRIu64 "us" : "%" PRIu64 "ms",
-		 us < 10000 ? us : us / 1000);
+		 us < 10000 ? us : us / USEC_PER_MSEC);
 	return out;
 }
 
@@ -410,7 +411,7 @@ static void measure(struct measurement *l, const json_t *sockets, uint64_t watch
 		for (size_t i = 0; i < l->count; i++)
 			read_answer(json_array_get(answers, i), &before[i]);
 		json_decref(answers);
-		clock_sleep_ms(watch_ns / 1000000);
+		clock_sleep_ms(watch_ns / NSEC_PER_MSEC);
 	}
 	answers = ask_all(sockets, CTL_PATH_LATENCY, &answered);
 	for (int all = 0; all < 2; all++) {

@@ -19,10 +19,10 @@
 #include "mgmt/common/terminal_text.h"
 #include "mgmt/common/version.h"
 #include "mgmt/telemetry/display.h"
+#include "replication/core/time_units.h"
 
 #define ANSWER_MS     3000u
 #define JOURNAL_MS    20000u
-#define HOUR_S	      3600
 #define LOG_BYTES_MAX (32l << 20) /* read at most this much from the end of a log */
 #define OPERATOR      "name=operator text=\""
 #define DELETION      "name=" DELETION_EVENT_NAME " text=\""
@@ -149,7 +149,7 @@ static void add_log(struct support *s, const char *node, const char *socket)
 	}
 	if (fseek(log, -LOG_BYTES_MAX, SEEK_END) == 0)
 		fprintf(s->out, "(only the last %ld MiB were read)\n", LOG_BYTES_MAX >> 20);
-	copy_log(s, log, time_text(time(NULL) - HOUR_S, since));
+	copy_log(s, log, time_text(time(NULL) - SEC_PER_HOUR, since));
 }
 
 /* ---- daemon responses ------------------------------------------------------------------------ */

@@ -17,13 +17,14 @@
 #include "mgmt/telemetry/display.h"
 #include "mgmt/telemetry/spans.h"
 #include "mgmt/telemetry/timeline.h"
+#include "replication/core/time_units.h"
 
-#define FOR_NS	   10000000000ull
-#define HOUR_NS	   3600000000000ull
-#define SHOWN	   3u
-#define ANSWER_MS  5000u
-#define MARGIN_MS  90000u /* a daemon discards an uncollected trace after this extra time */
-#define PATH_BYTES (2 * KEY_BYTES_MAX + 128)
+#define FOR_NS		(10 * NSEC_PER_SEC)
+#define DURATION_MAX_NS (SEC_PER_HOUR * NSEC_PER_SEC)
+#define SHOWN		3u
+#define ANSWER_MS	5000u
+#define MARGIN_MS	90000u /* a daemon discards an uncollected trace after this extra time */
+#define PATH_BYTES	(2 * KEY_BYTES_MAX + 128)
 
 struct trace {
 	const json_t *response[NODES_MAX]; /* each node's response, or NULL */
@@ -38,10 +39,11 @@ static int read_options(const struct ctl_call *call, uint64_t *for_ns, char path
 {
 	const char *key = args_option(call, "key");
 	uint64_t slower_ns = 0;
-	int n, rc = args_duration(call, "for", (struct ctl_range) { 1000000, HOUR_NS }, for_ns);
+	int n, rc = args_duration(call, "for",
+				  (struct ctl_range) { NSEC_PER_MSEC, DURATION_MAX_NS }, for_ns);
 
 	if (!rc)
-		rc = args_duration(call, "slower-than", (struct ctl_range) { 0, HOUR_NS },
+		rc = args_duration(call, "slower-than", (struct ctl_range) { 0, DURATION_MAX_NS },
 				   &slower_ns);
 	if (rc)
 		return rc;
@@ -50,7 +52,8 @@ static int read_options(const struct ctl_call *call, uint64_t *for_ns, char path
 				   "--key is %zu bytes long; keys must be 1 to %u bytes",
 				   strlen(key), KEY_BYTES_MAX);
 	n = snprintf(path, PATH_BYTES, CTL_PATH_TRACE "?for_ms=%" PRIu64 "&slower_us=%" PRIu64 "%s",
-		     *for_ns / 1000000 + MARGIN_MS, slower_ns / 1000, key ? "&key=" : "");
+		     *for_ns / NSEC_PER_MSEC + MARGIN_MS, slower_ns / NSEC_PER_USEC,
+		     key ? "&key=" : "");
 	for (; key && *key; key++)
 		n += snprintf(path + n, PATH_BYTES - (size_t)n, "%02x", (unsigned char)*key);
 	return CTL_EXIT_OK;
@@ -59,7 +62,7 @@ static int read_options(const struct ctl_call *call, uint64_t *for_ns, char path
 /* Sleep, but return early on Ctrl-C so that the partial trace is still shown. */
 static void pause_for(uint64_t ns)
 {
-	uint64_t end_ms = clock_now_ms() + ns / 1000000, now_ms;
+	uint64_t end_ms = clock_now_ms() + ns / NSEC_PER_MSEC, now_ms;
 	sigset_t ending, before;
 
 	sigemptyset(&ending);
@@ -67,8 +70,8 @@ static void pause_for(uint64_t ns)
 	sigaddset(&ending, SIGTERM);
 	sigprocmask(SIG_BLOCK, &ending, &before);
 	while ((now_ms = clock_now_ms()) < end_ms) {
-		struct timespec left = { (time_t)((end_ms - now_ms) / 1000),
-					 (long)((end_ms - now_ms) % 1000 * 1000000) };
+		struct timespec left = { (time_t)((end_ms - now_ms) / MSEC_PER_SEC),
+					 (long)((end_ms - now_ms) % MSEC_PER_SEC * NSEC_PER_MSEC) };
 
 		if (sigtimedwait(&ending, NULL, &left) > 0)
 			break;
@@ -122,7 +125,7 @@ static json_t *capture(const json_t *sockets, const char *path, uint64_t for_ns)
 	}
 	if (json_array_size(begun) > 0) {
 		output_note("tracing for %s; press Ctrl-C to stop early",
-			    display_time(for_ns / 1000, time));
+			    display_time(for_ns / NSEC_PER_USEC, time));
 		pause_for(for_ns);
 	}
 	answers = end_all(begun);
@@ -251,7 +254,7 @@ static void put_line(json_t *text)
 static void print_request(const struct trace *t, const json_t *r)
 {
 	const json_t *longest = json_object_get(r, "longest"), *step;
-	time_t seconds = (time_t)(ask_number(r, "unix_us") / 1000000);
+	time_t seconds = (time_t)(ask_number(r, "unix_us") / USEC_PER_SEC);
 	char time[DISPLAY_BYTES], clock[16] = "";
 	struct tm utc;
 	size_t i;
@@ -259,16 +262,17 @@ static void print_request(const struct trace *t, const json_t *r)
 	if (gmtime_r(&seconds, &utc))
 		strftime(clock, sizeof(clock), "%H:%M:%S", &utc);
 	put_line(json_sprintf("%s.%03uZ %s '%s' from %s: %s after %s", clock,
-			      (unsigned)(ask_number(r, "unix_us") / 1000 % 1000),
+			      (unsigned)(ask_number(r, "unix_us") / USEC_PER_MSEC % MSEC_PER_SEC),
 			      ask_text(r, "op", ""), ask_text(r, "key", ""),
 			      ask_text(r, "program", ""), ask_text(r, "status", "no response"),
 			      display_time(ask_number(r, "us"), time)));
 	json_array_foreach(json_object_get(r, "steps"), i, step)
 	{
-		put_line(json_sprintf("%11.3f ms  %-8s %s",
-				      json_number_value(json_object_get(step, "us")) / 1000,
-				      members_name(t->best, ask_number(step, "node")),
-				      ask_text(step, "text", "")));
+		put_line(
+			json_sprintf("%11.3f ms  %-8s %s",
+				     json_number_value(json_object_get(step, "us")) / USEC_PER_MSEC,
+				     members_name(t->best, ask_number(step, "node")),
+				     ask_text(step, "text", "")));
 	}
 	put_line(json_sprintf("  longest wait: %s for %s\n",
 			      display_time(ask_number(longest, "us"), time),

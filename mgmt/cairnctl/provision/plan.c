@@ -12,6 +12,7 @@
 #include "mgmt/common/config_keys.h"
 #include "mgmt/common/error_id.h"
 #include "mgmt/common/footprint.h"
+#include "replication/core/time_units.h"
 
 #define MIB		 (1ull << 20)
 #define VALUES_MIN	 (16 * MIB)
@@ -19,7 +20,7 @@
 #define BYTES_PER_KEY	 256u	     /* the assumed average size of a key and its value */
 #define WORKER_VALUES	 (128 * MIB) /* the least that justifies a worker */
 #define WITNESS_LOG	 "64MiB"
-#define WAIT_NS		 600000000000ull
+#define WAIT_NS		 (600 * NSEC_PER_SEC)
 #define VALUE_TEXT_BYTES (CONFIG_PATH_BYTES * 2 + 64)
 
 static void set_toml(json_t *settings, const char *name, const char *toml)
@@ -139,10 +140,11 @@ int plan_read_overrides(const struct ctl_call *call, json_t *settings)
 int plan_read_wait(const struct ctl_call *call, uint64_t *ret_wait_ms)
 {
 	uint64_t wait_ns = WAIT_NS;
-	int rc = args_duration(call, "wait", (struct ctl_range) { 1000000, 86400000000000ull },
+	int rc = args_duration(call, "wait",
+			       (struct ctl_range) { NSEC_PER_MSEC, SEC_PER_DAY * NSEC_PER_SEC },
 			       &wait_ns);
 
-	*ret_wait_ms = wait_ns / 1000000;
+	*ret_wait_ms = wait_ns / NSEC_PER_MSEC;
 	return rc;
 }
 

@@ -14,6 +14,7 @@
 #include "mgmt/common/backup_schedule.h"
 #include "mgmt/common/error_id.h"
 #include "mgmt/os/file.h"
+#include "replication/core/time_units.h"
 
 static json_t *require_node(struct step_machine *m)
 {
@@ -194,6 +195,6 @@ json_t *step_schedule(struct step_machine *m, const json_t *request)
 	json_object_update(response, findings);
 	json_object_update_new(response,
 			       json_pack("{s:s, s:I}", "cluster", step_cluster(m), "now_s",
-					 (json_int_t)(backup_clock_ms() / 1000)));
+					 (json_int_t)(backup_clock_ms() / MSEC_PER_SEC)));
 	return response;
 }

@@ -6,6 +6,7 @@
 
 #include "mgmt/cairnd/api/api_priv.h"
 #include "mgmt/cairnd/node/hosted.h"
+#include "replication/core/time_units.h"
 #include "replication/membership/capacities.h"
 
 /* Thresholds in thousandths of the limit. A filling log is reported earlier, since it slows down.
@@ -295,7 +296,9 @@ static const char *forecast(const struct api_view *view, char text[64])
 	static const struct {
 		uint64_t seconds;
 		const char *name;
-	} units[] = { { 86400, "days" }, { 3600, "hours" }, { 60, "minutes" } };
+	} units[] = { { SEC_PER_DAY, "days" },
+		      { SEC_PER_HOUR, "hours" },
+		      { SEC_PER_MIN, "minutes" } };
 	uint64_t left_s = view->growth ? growth_left_s(view->growth, view->now_ns) : 0;
 	size_t i = 0;
 

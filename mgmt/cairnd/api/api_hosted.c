@@ -8,10 +8,13 @@
 #include "mgmt/cairnd/node/hosted.h"
 #include "mgmt/cairnd/node/monitor.h"
 #include "mgmt/common/service_address.h"
+#include "replication/core/time_units.h"
 #include "replication/membership/capacities.h"
 
-#define OWNERLESS_NS 10000000000ull
-#define ALONE_NS     30000000000ull /* a restarted standby normally loads its snapshot sooner */
+#define OWNERLESS_NS (10 * NSEC_PER_SEC)
+/* A restarted standby normally loads its snapshot sooner. */
+#define ALONE_NS (30 * NSEC_PER_SEC)
+
 #define INCOMPLETE_S 3600u
 
 static const struct hosted_catalog *catalog_of(const struct api_view *view)
@@ -526,7 +529,8 @@ static uint64_t gauge_of(const struct api_view *view, uint32_t index, enum gauge
 	case EVICTS:
 		return d->eviction != 0;
 	case SKEW:
-		return r ? (uint64_t)(r->skew_ms < 0 ? -r->skew_ms : r->skew_ms) * 1000 : UNKNOWN;
+		return r ? (uint64_t)(r->skew_ms < 0 ? -r->skew_ms : r->skew_ms) * USEC_PER_MSEC
+			 : UNKNOWN;
 	}
 	return UNKNOWN;
 }
@@ -567,7 +571,7 @@ void api_hosted_metrics(const struct api_view *view, struct exposition *e)
 		uint64_t factor;
 	} fields[] = {
 		{ "cairn_hosted_elections_total", FIELD(epoch), 1 },
-		{ "cairn_hosted_lag_seconds", FIELD(lag_ms), 1000 },
+		{ "cairn_hosted_lag_seconds", FIELD(lag_ms), USEC_PER_MSEC },
 		{ "cairn_hosted_memory_bytes", FIELD(memory_bytes), 1 },
 		{ "cairn_hosted_resident_bytes", FIELD(resident_bytes), 1 },
 		{ "cairn_hosted_keys", FIELD(keys), 1 },
@@ -575,7 +579,7 @@ void api_hosted_metrics(const struct api_view *view, struct exposition *e)
 		{ "cairn_hosted_connections_rejected_total", FIELD(rejected), 1 },
 		{ "cairn_hosted_commands_total", FIELD(commands), 1 },
 		{ "cairn_hosted_refused_writes_total", FIELD(refused_writes), 1 },
-		{ "cairn_hosted_throttled_seconds_total", FIELD(throttled_ms), 1000 },
+		{ "cairn_hosted_throttled_seconds_total", FIELD(throttled_ms), USEC_PER_MSEC },
 		{ "cairn_hosted_appended_bytes_total", FIELD(appended_bytes), 1 },
 		{ "cairn_hosted_log_bytes", FIELD(log_bytes), 1 },
 		{ "cairn_hosted_snapshot_bytes", FIELD(snapshot_bytes), 1 },

@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "dataplane/telemetry/buckets.h"
+#include "replication/core/time_units.h"
 
 /* Return {"<upper bound in us>": count} for the non-empty buckets. */
 static json_t *counts(const struct latency_region *r, uint32_t stage)
@@ -44,9 +45,10 @@ static json_t *loop_json(const struct stats_region *r)
 	for (uint16_t w = 0; w < totals_workers(r); w++)
 		loop_merge(&all, &r->extra[w].stats.loop);
 	for (uint32_t i = 0; i < LOOP_STEPS; i++)
-		api_set(steps, loop_step_name(i), api_number(all.step_ns[i] / 1000));
-	return json_pack("{s:o, s:s, s:o}", "longest_us", api_number(all.iteration_ns / 1000),
-			 "cause", loop_step_name(all.cause), "steps_us", steps);
+		api_set(steps, loop_step_name(i), api_number(all.step_ns[i] / NSEC_PER_USEC));
+	return json_pack("{s:o, s:s, s:o}", "longest_us",
+			 api_number(all.iteration_ns / NSEC_PER_USEC), "cause",
+			 loop_step_name(all.cause), "steps_us", steps);
 }
 
 json_t *api_latency(const struct api_view *view, const struct latency_region *latency,

@@ -9,6 +9,7 @@
 #include "mgmt/cairnd/node/monitor.h"
 #include "mgmt/cairnd/node/verification.h"
 #include "mgmt/common/version.h"
+#include "replication/core/time_units.h"
 
 #define LABELS(...) ((const char *const[]) { __VA_ARGS__ })
 
@@ -113,7 +114,9 @@ static void emit_node(struct scrape *s)
 	emit_value(s, "cairn_node_healthy", true, api_healthy(v));
 	emit_warnings(s);
 	emit_value(s, "cairn_dataplane_uptime_seconds", v->region != NULL,
-		   v->region ? (v->now_ns - min_u64(v->region->started_ns, v->now_ns)) / 1000 : 0);
+		   v->region
+			   ? (v->now_ns - min_u64(v->region->started_ns, v->now_ns)) / NSEC_PER_USEC
+			   : 0);
 	emit_value(s, "cairn_dataplane_restarts_total", true, v->supervisor->restarts);
 }
 
@@ -182,7 +185,7 @@ static void emit_verification(struct scrape *s)
 		exposition_sample(&s->e, LABELS(MEMBER(s, n)), suspects >> n & 1);
 	emit_value(s, "cairn_verify_differing_keys", known, status.differing);
 	emit_value(s, "cairn_verify_age_seconds", known,
-		   (v->now_ns - min_u64(status.verified_ns, v->now_ns)) / 1000);
+		   (v->now_ns - min_u64(status.verified_ns, v->now_ns)) / NSEC_PER_USEC);
 	emit_value(s, "cairn_verify_passes_total", known, status.passes);
 	emit_value(s, "cairn_verify_keys_total", known, status.keys);
 }
@@ -236,7 +239,7 @@ static uint64_t millionths(uint64_t part, uint64_t whole)
 
 static uint64_t interval_us(uint64_t from_s, uint64_t to_s)
 {
-	return (to_s - min_u64(from_s, to_s)) * 1000000;
+	return (to_s - min_u64(from_s, to_s)) * USEC_PER_SEC;
 }
 
 static void emit_storage(struct scrape *s)
@@ -353,10 +356,10 @@ static void emit_network(struct scrape *s)
 		   s->counts && s->view->monitor->wait.times != 0,
 		   s->view->monitor->wait.waited_us);
 	counted(s, "cairn_worker_longest_iteration_seconds",
-		s->totals.extra.loop.iteration_ns / 1000);
+		s->totals.extra.loop.iteration_ns / NSEC_PER_USEC);
 	exposition_begin(&s->e, "cairn_worker_longest_step_seconds");
 	for (uint32_t i = 0; i < LOOP_STEPS; i++)
-		counted_as(s, loop_step_name(i), s->totals.extra.loop.step_ns[i] / 1000);
+		counted_as(s, loop_step_name(i), s->totals.extra.loop.step_ns[i] / NSEC_PER_USEC);
 }
 
 static void emit_raw_counter(void *context, const char *group, const char *name, uint64_t value)

@@ -4,8 +4,10 @@
 
 #include <time.h>
 
-#define EXPIRY_NOTICE_S (14ull * 86400)
-#define ISOLATED_NS	5000000000ull /* time to notice that the node has returned */
+#include "replication/core/time_units.h"
+
+#define EXPIRY_NOTICE_S (14 * SEC_PER_DAY)
+#define ISOLATED_NS	(5 * NSEC_PER_SEC) /* time to notice that the node has returned */
 
 bool api_has_redis(const struct api_view *view)
 {
@@ -37,7 +39,7 @@ static void add_outage(const struct redis *r, json_t *list)
 	if (r->silent_ns >= REDIS_STALLED_NS)
 		problem_set(&p, PROBLEM_REDIS_STALLED,
 			    "the Redis gateway has not responded for %llu s",
-			    (unsigned long long)(r->silent_ns / 1000000000u));
+			    (unsigned long long)(r->silent_ns / NSEC_PER_SEC));
 	else
 		problem_set(&p, PROBLEM_REDIS_UNAVAILABLE, "the Redis gateway %s",
 			    r->total.cut_off ? "cannot reach a serving node"

@@ -9,14 +9,16 @@
 
 #include "mgmt/cairnd/api/api_priv.h"
 #include "mgmt/cairnd/monitoring/region.h"
+#include "replication/core/time_units.h"
 
 /*
  * Limit the bytes drained per ring and poll to under a millisecond of work, so that crash notices
  * are not delayed. `top` then pauses and accepts sampling; a trace continues immediately.
  */
 #define POLL_BYTES (128u << 10)
-#define PAUSE_NS   2000000u
-#define WINDOW_NS  500000000ull /* top requests within this window get the cached result */
+#define PAUSE_NS   (2 * NSEC_PER_MSEC)
+/* Top requests within this window get the cached result. */
+#define WINDOW_NS (500 * NSEC_PER_MSEC)
 
 static void gap(struct capture *c, uint32_t worker)
 {
@@ -233,7 +235,7 @@ json_t *capture_top(struct capture *c, uint64_t now_ns, struct problem *p)
 {
 	struct packet_owner owner = owner_of(c);
 	double seen = captured_fraction(c, &c->top.frames),
-	       seconds = (double)(now_ns - c->top.since_ns) / 1e9;
+	       seconds = (double)(now_ns - c->top.since_ns) / NSEC_PER_SEC;
 
 	if (c->want == TAP_NOTHING && allocate_rings(c, p) < 0)
 		return NULL;

@@ -9,6 +9,7 @@
 #include "mgmt/cairnd/config/config_capacity.h"
 #include "mgmt/cairnd/node/config_machine.h"
 #include "mgmt/cairnd/node/resources.h"
+#include "replication/core/time_units.h"
 
 int restart_guard_check_lock(const struct restart_guard *g, uint64_t owner, uint64_t now_ns,
 			     struct problem *p)
@@ -23,7 +24,7 @@ int restart_guard_lock(struct restart_guard *g, uint64_t owner, uint64_t now_ns,
 	int rc = restart_guard_check_lock(g, owner, now_ns, p);
 
 	if (rc == 0)
-		*g = (struct restart_guard) { owner, now_ns + CTL_RESTART_LOCK_MS * 1000000ull };
+		*g = (struct restart_guard) { owner, now_ns + CTL_RESTART_LOCK_MS * NSEC_PER_MSEC };
 	return rc;
 }
 

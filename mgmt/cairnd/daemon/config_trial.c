@@ -10,10 +10,14 @@
 #include "mgmt/cairnd/daemon/daemon.h"
 #include "mgmt/common/ctl_proto.h"
 #include "mgmt/common/log.h"
+#include "replication/core/time_units.h"
 
-#define SETTLE_NS     500000000ull   /* how long the node must work before the change is kept */
-#define REVERT_MIN_NS 60000000000ull /* the least time for which a rollback counts as running */
-#define CONFIRM_NS    15000000000ull /* the least time that a client gets to confirm */
+/* How long the node must work before the change is kept. */
+#define SETTLE_NS (500 * NSEC_PER_MSEC)
+
+/* The least time for which a rollback counts as running. */
+#define REVERT_MIN_NS (60 * NSEC_PER_SEC)
+#define CONFIRM_NS    (15 * NSEC_PER_SEC) /* the least time that a client gets to confirm */
 #define DEATHS_MAX    3u
 
 static void note_changes(struct config_trial *t, const json_t *changes)
@@ -296,7 +300,7 @@ static bool has_failed(struct daemon *d, const struct api_view *view)
 	else if (view->now_ns >= t->deadline_ns && missing)
 		problem_set(&t->failure, PROBLEM_CONFIG_ROLLED_BACK,
 			    "%s did not return to service within %.0f s (node state %s)", missing,
-			    (double)t->wait_ns / 1e9, api_state(view));
+			    (double)t->wait_ns / NSEC_PER_SEC, api_state(view));
 	return t->failure.id != PROBLEM_NONE;
 }
 

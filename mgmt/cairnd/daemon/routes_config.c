@@ -9,6 +9,7 @@
 #include "mgmt/cairnd/node/driver_args.h"
 #include "mgmt/common/config_edit.h"
 #include "mgmt/common/log.h"
+#include "replication/core/time_units.h"
 
 #define SCHEMA	    "cairn.config-change/1"
 #define WAIT_MS	    600000
@@ -171,7 +172,7 @@ static int apply(struct daemon *d, struct change *c, struct problem *p)
 	if (restart_guard_check_lock(&d->guard, (uint64_t)c->owner, daemon_now_ns(), p) < 0 ||
 	    find_previous(d, c, p) < 0 ||
 	    config_trial_begin(d, &c->file, c->text, c->old_text, c->changes,
-			       (uint64_t)c->wait_ms * 1000000, p) < 0)
+			       (uint64_t)c->wait_ms * NSEC_PER_MSEC, p) < 0)
 		return -EINVAL;
 	d->trial.needs_confirmation = c->needs_confirmation;
 	return 0;

@@ -7,9 +7,10 @@
 #include "mgmt/cairnd/api/api_priv.h"
 #include "mgmt/cairnd/monitoring/region.h"
 #include "mgmt/telemetry/page.h"
+#include "replication/core/time_units.h"
 
 #define OPENMETRICS "application/openmetrics-text"
-#define CACHE_NS    500000000ull
+#define CACHE_NS    (500 * NSEC_PER_MSEC)
 
 /* Prometheus requests OpenMetrics. Other clients get the text format, which promtool needs. */
 static bool wants_openmetrics(const struct http_request *request)
@@ -148,7 +149,7 @@ static json_t *begin_trace(struct daemon *d, const struct http_request *request,
 			CAPTURE_TRACE_MS_MAX, KEY_BYTES_MAX);
 		return NULL;
 	}
-	if (capture_trace(&d->capture, &filter, now, now + ms * 1000000, p) < 0)
+	if (capture_trace(&d->capture, &filter, now, now + ms * NSEC_PER_MSEC, p) < 0)
 		return NULL;
 	json = api_answer(CTL_SCHEMA_TRACE);
 	api_set(json, "trace", api_id_text(d->capture.trace.number, "%llu"));

@@ -7,6 +7,8 @@
 #include <stdio.h>
 #include <unistd.h>
 
+#include "replication/core/time_units.h"
+
 #define WORKER_NAME "cairn-w" /* thread name prefix (mgmt/dataplane/node.c) */
 
 static int open_file(int pid, const char *thread, const char *name)
@@ -59,7 +61,7 @@ bool core_wait_add(int fd, struct core_wait *sum)
 	if (fd < 0 ||
 	    sscanf(read_text(fd, text), "%*u %" SCNu64 " %" SCNu64, &waited_ns, &times) != 2)
 		return false;
-	sum->waited_us += waited_ns / 1000;
+	sum->waited_us += waited_ns / NSEC_PER_USEC;
 	sum->times += times;
 	return true;
 }

@@ -2,9 +2,10 @@
 #include "mgmt/cairnd/monitoring/growth.h"
 
 #include "mgmt/cairnd/monitoring/totals.h"
+#include "replication/core/time_units.h"
 
 #define STEP	   10u /* permille; smaller changes are noise */
-#define LEFT_S_MAX (5ull * 365 * 86400)
+#define LEFT_S_MAX (5 * 365 * SEC_PER_DAY)
 
 void growth_sample(struct growth *g, uint32_t permille, uint64_t now_ns)
 {
@@ -23,8 +24,8 @@ void growth_sample(struct growth *g, uint32_t permille, uint64_t now_ns)
 uint64_t growth_left_s(const struct growth *g, uint64_t now_ns)
 {
 	uint64_t step_ns = max_u64(g->step_ns, now_ns - g->since_ns); /* growth may have slowed */
-	uint64_t left_s =
-		(LOG_REFUSES - min_u64(g->now, LOG_REFUSES)) * (step_ns / 1000000) / (STEP * 1000);
+	uint64_t left_s = (LOG_REFUSES - min_u64(g->now, LOG_REFUSES)) * (step_ns / NSEC_PER_MSEC) /
+			  (STEP * MSEC_PER_SEC);
 
 	return g->step_ns == 0 || left_s > LEFT_S_MAX ? 0 : left_s;
 }

@@ -8,13 +8,14 @@
 #include "mgmt/cairnd/node/address_kernel.h"
 #include "mgmt/cairnd/node/hosted.h"
 #include "mgmt/os/clock.h"
+#include "replication/core/time_units.h"
 
-#define POLL_NS	    40000000ull
-#define INTERVAL_NS (SERVICE_LINK_INTERVAL_MS * 1000000ull)
-#define SPACING_NS  (SERVICE_LINK_SPACING_MS * 1000000ull)
-#define MOVE_NS	    5000000000ull /* longer than a move, and than an address's lifetime */
-#define OUTVOTED_NS 2500000000ull /* outlasts the complaints about the previous holder */
-#define PROBES_MIN  2u		  /* unanswered, before a node takes an address */
+#define POLL_NS	    (40 * NSEC_PER_MSEC)
+#define INTERVAL_NS (SERVICE_LINK_INTERVAL_MS * NSEC_PER_MSEC)
+#define SPACING_NS  (SERVICE_LINK_SPACING_MS * NSEC_PER_MSEC)
+#define MOVE_NS	    (5 * NSEC_PER_SEC)	   /* longer than a move, and than an address's lifetime */
+#define OUTVOTED_NS (2500 * NSEC_PER_MSEC) /* outlasts the complaints about the previous holder */
+#define PROBES_MIN  2u			   /* unanswered, before a node takes an address */
 
 /* Allows for one lost announcement or probe. */
 static uint64_t recent_ns(const struct api_view *view)

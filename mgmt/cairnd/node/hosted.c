@@ -15,10 +15,11 @@
 #include "mgmt/common/machine.h"
 #include "mgmt/os/clock.h"
 #include "replication/core/crc.h"
+#include "replication/core/time_units.h"
 
-#define GAP_MAX_NS    1000000000u /* after a longer gap, the whole machine may have been paused */
-#define SPILL_MIB_MAX 0xffffffu	  /* fits summary_hosted.spill_mib */
-#define SURVEY_NS     1000000000u
+#define GAP_MAX_NS    NSEC_PER_SEC /* after a longer gap, the whole machine may have been paused */
+#define SPILL_MIB_MAX 0xffffffu	   /* fits summary_hosted.spill_mib */
+#define SURVEY_NS     NSEC_PER_SEC
 
 #define HOSTS_FOREACH(host, h)                                                                  \
 	for (__typeof__(&(h)->host[0]) host = (h)->host; host < (h)->host + HOSTED_MAX; host++) \

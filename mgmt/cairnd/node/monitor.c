@@ -6,6 +6,7 @@
 #include "mgmt/cairnd/monitoring/region.h"
 #include "mgmt/cairnd/node/hosted.h"
 #include "mgmt/cairnd/node/verification.h"
+#include "replication/core/time_units.h"
 #include "replication/membership/stall.h"
 
 /* Map the gossip region, and remap it when the dataplane restarts. */
@@ -106,8 +107,8 @@ static void publish_summary(struct monitor *m, const struct api_view *view)
 	for (uint8_t n = 0; n < NODES_MAX; n++) {
 		if (n == self || !cluster_heard(&look, n) || look.service->peer[n].rtt_ns == 0)
 			continue;
-		s->rtt_us[n] =
-			(uint32_t)min_u64(look.service->peer[n].rtt_ns / 1000 + 1, UINT32_MAX);
+		s->rtt_us[n] = (uint32_t)min_u64(look.service->peer[n].rtt_ns / NSEC_PER_USEC + 1,
+						 UINT32_MAX);
 		latency_add(&m->rtt[n], s->rtt_us[n], 1);
 	}
 	m->latest[self].at_ns = view->now_ns;
@@ -140,7 +141,7 @@ static struct slow_measure measure_of(const struct monitor *m, const struct clus
 		.excluded = flags & MEMBER_LEFT_OUT,
 		.late = stall_share(late) >= STALL_HIGH ||
 			((flags & MEMBER_LEFT_OUT) && (flags & MEMBER_LATE)),
-		.disk_us = (uint32_t)min_u64(disk_ns / 1000, UINT32_MAX),
+		.disk_us = (uint32_t)min_u64(disk_ns / NSEC_PER_USEC, UINT32_MAX),
 		.wait_us = m->node[node].wait_us,
 		.wait_permille = m->node[node].wait_permille,
 	};
@@ -176,7 +177,7 @@ void monitor_poll(struct monitor *m, const struct api_view *view, uint64_t unix_
 		m->node[n] = fresh ? m->latest[n].last : (struct summary) { 0 };
 		measures[n] = measure_of(m, &look, n);
 	}
-	history_add(&m->history, unix_ns / 1000000, m->node);
+	history_add(&m->history, unix_ns / NSEC_PER_MSEC, m->node);
 	slow_update(&m->slow, measures);
 }
 

@@ -10,9 +10,10 @@
 #include "mgmt/cairnd/node/view.h"
 #include "mgmt/telemetry/history.h"
 #include "mgmt/telemetry/slow.h"
+#include "replication/core/time_units.h"
 
-#define MONITOR_EVERY_NS 1000000000ull
-#define MONITOR_STALE_NS 3500000000ull /* older summaries are ignored */
+#define MONITOR_EVERY_NS NSEC_PER_SEC
+#define MONITOR_STALE_NS (3500 * NSEC_PER_MSEC) /* older summaries are ignored */
 
 /* Zero-initialise before use. */
 struct monitor {

@@ -5,10 +5,14 @@
 
 #include "mgmt/common/announce.h"
 #include "mgmt/common/service_link.h"
+#include "replication/core/time_units.h"
 
-#define PUBLISH_NS    500000000ull
-#define SILENT_MIN_NS 150000000ull  /* a move breaks connections, so short pauses cause none */
-#define LISTEN_NS     1200000000ull /* in which a returning node learns of the present primary */
+#define PUBLISH_NS (500 * NSEC_PER_MSEC)
+/* A move breaks connections, so short pauses cause none. */
+#define SILENT_MIN_NS (150 * NSEC_PER_MSEC)
+
+/* Time in which a returning node learns of the present primary. */
+#define LISTEN_NS (1200 * NSEC_PER_MSEC)
 
 bool primary_decide(bool is_elected, const struct primary_round *round)
 {
@@ -184,7 +188,7 @@ void primary_poll(struct primary *p, const struct api_view *view, struct monitor
 	const struct control_status *s = api_look(view).service;
 	const struct redis *r = view->redis;
 	uint64_t now_ns = view->now_ns;
-	uint64_t silent_ns = max_u64(1000 * c->timers_detect_us, SILENT_MIN_NS);
+	uint64_t silent_ns = max_u64(NSEC_PER_USEC * c->timers_detect_us, SILENT_MIN_NS);
 	struct gateway_table table = { .written_ns = now_ns,
 				       .cluster = c->cluster_id,
 				       .own = c->node_id };

@@ -15,17 +15,17 @@
 #include "mgmt/common/log.h"
 #include "mgmt/os/clock.h"
 #include "mgmt/os/process.h"
+#include "replication/core/time_units.h"
 
-#define SECOND_NS   1000000000ull
-#define POLL_NS	    (SECOND_NS / 2)
+#define POLL_NS	    (NSEC_PER_SEC / 2)
 #define CHECK_S	    600u /* between checks of the destination */
 #define BUSY_S	    20u	 /* while another node takes the backup */
 #define RETRY_S	    30u	 /* after the first failure; it doubles up to 32 minutes */
-#define TIMEOUT_S   (20 * 3600u)
+#define TIMEOUT_S   (20 * SEC_PER_HOUR)
 #define GRACE_MIN_S 10u
 #define BEHIND_S    15u /* in addition to two intervals of a continuous backup */
 #define FUTURE_MS   5000u
-#define RESTART_NS  (2 * SECOND_NS) /* after a recorder has failed */
+#define RESTART_NS  (2 * NSEC_PER_SEC) /* after a recorder has failed */
 
 static uint64_t number(const json_t *object, const char *name)
 {
@@ -35,7 +35,7 @@ static uint64_t number(const json_t *object, const char *name)
 /* Converts a time of the backup clock, unless it is 0. */
 static uint64_t local_s(uint64_t time_s)
 {
-	int64_t error_s = ((int64_t)clock_unix_ms() - (int64_t)backup_clock_ms()) / 1000;
+	int64_t error_s = ((int64_t)clock_unix_ms() - (int64_t)backup_clock_ms()) / MSEC_PER_SEC;
 
 	return time_s != 0 ? (uint64_t)max_i64((int64_t)time_s + error_s, 1) : 0;
 }
@@ -48,8 +48,9 @@ uint64_t backups_newest_s(const struct backups *b)
 /* A date from before the clocks were set back must not hide a loss. */
 static uint64_t past_s(const json_t *report, const char *name)
 {
-	return number(report, name) <= backup_clock_ms() + FUTURE_MS ? number(report, name) / 1000
-								     : 0;
+	return number(report, name) <= backup_clock_ms() + FUTURE_MS
+		       ? number(report, name) / MSEC_PER_SEC
+		       : 0;
 }
 
 /* The recorders' cuts count only if a full backup at the destination leads to them. */
@@ -71,7 +72,7 @@ static void forget_results(struct backups *b)
 	json_decref(b->report);
 	b->report = NULL;
 	b->recorder.history = 0;
-	b->since_s = backup_clock_ms() / 1000;
+	b->since_s = backup_clock_ms() / MSEC_PER_SEC;
 }
 
 static bool has_same(const json_t *a, const json_t *b, const char *name)
@@ -145,7 +146,8 @@ static json_t *find_failure(const struct process *p, int code, const json_t *end
 		return NULL;
 	if (p->error)
 		return p->error == ETIMEDOUT
-			       ? json_sprintf("it did not end within %u hours", TIMEOUT_S / 3600)
+			       ? json_sprintf("it did not end within %u hours",
+					      (unsigned)(TIMEOUT_S / SEC_PER_HOUR))
 			       : json_sprintf("cannot run cairnctl: %s", strerror(p->error));
 	return json_is_string(json_object_get(end, "error"))
 		       ? json_incref(json_object_get(end, "error"))
@@ -167,7 +169,8 @@ static void finish(struct backups *b, const char *failure, uint64_t now_ns)
 		pause_s = (uint64_t)RETRY_S
 			  << min_u32(b->failures - 1, b->recorder.is_running ? 3 : 6);
 	}
-	b->due_ns = now_ns + min_u64(pause_s, number(b->schedule, "every_s") / 4 + 1) * SECOND_NS;
+	b->due_ns =
+		now_ns + min_u64(pause_s, number(b->schedule, "every_s") / 4 + 1) * NSEC_PER_SEC;
 }
 
 /* A check that has found a gap must be followed by one that cannot miss it. */
@@ -176,7 +179,7 @@ static void start(struct backups *b, const struct config *c)
 	b->recorder.history = number(b->recorder.report, "history");
 	b->is_cancelled = false;
 	b->is_running = true;
-	b->command = (struct process) { .timeout_ms = TIMEOUT_S * 1000ull };
+	b->command = (struct process) { .timeout_ms = TIMEOUT_S * MSEC_PER_SEC };
 	launch(b, c, json_is_true(json_object_get(b->report, "broken")) ? "--thorough" : NULL,
 	       &b->command);
 }
@@ -221,7 +224,7 @@ static void watch_command(struct backups *b, uint64_t now_ns)
 /* This also covers a backup that hangs, here or on the node that holds the lock. */
 static void check_age(struct backups *b)
 {
-	uint64_t every_s = number(b->schedule, "every_s"), now_s = backup_clock_ms() / 1000;
+	uint64_t every_s = number(b->schedule, "every_s"), now_s = backup_clock_ms() / MSEC_PER_SEC;
 	uint64_t last_s = b->report ? number(b->report, "newest_s") : b->since_s;
 
 	if (b->problem.id == PROBLEM_BACKUP_FAILED)
@@ -278,7 +281,8 @@ static void start_recorder(struct backups *b, const struct config *c, pid_t data
 /* Until the node knows what is restorable, it counts from when it started to serve. */
 static void check_loss(struct backups *b)
 {
-	uint64_t interval_s = number(b->schedule, "continuous_s"), now_s = backup_clock_ms() / 1000;
+	uint64_t interval_s = number(b->schedule, "continuous_s"),
+		 now_s = backup_clock_ms() / MSEC_PER_SEC;
 	uint64_t last_s = restorable_s(b), limit_s = 2 * interval_s + BEHIND_S;
 	const char *trouble = json_string_value(json_object_get(b->recorder.report, "trouble"));
 
@@ -325,7 +329,7 @@ void backups_poll(struct backups *b, const struct config *c, bool serves, pid_t 
 	backup_clock_publish(c->control_socket, serves && correction_ms != 0
 							? clock_unix_ms() + (uint64_t)correction_ms
 							: 0);
-	b->since_s = min_u64(b->since_s, backup_clock_ms() / 1000);
+	b->since_s = min_u64(b->since_s, backup_clock_ms() / MSEC_PER_SEC);
 	b->changed_s = min_u64(b->changed_s, b->since_s);
 	uint64_t stamp = secret_file_stamp(backup_schedule_path(c->file, path));
 

@@ -5,12 +5,14 @@
 
 #include "mgmt/cairnd/monitoring/region.h"
 #include "mgmt/os/clock.h"
+#include "replication/core/time_units.h"
 
-#define POLL_NS 100000000u
+#define POLL_NS (100 * NSEC_PER_MSEC)
 /* After a longer gap between polls, the whole machine may have been paused. */
-#define GAP_MAX_NS  1000000000u
-#define START_NS    1000000000u /* a dataplane normally opens its disks and ports sooner */
-#define PROGRESS_NS 100000000u	/* more CPU time than idle event loops use in REDIS_HUNG_NS */
+#define GAP_MAX_NS NSEC_PER_SEC
+#define START_NS   NSEC_PER_SEC /* a dataplane normally opens its disks and ports sooner */
+/* More CPU time than idle event loops use in REDIS_HUNG_NS. */
+#define PROGRESS_NS (100 * NSEC_PER_MSEC)
 
 void redis_init(struct redis *r, const struct config *config, uint64_t now_ns)
 {

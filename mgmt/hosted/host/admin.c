@@ -4,11 +4,12 @@
 #include <stdio.h>
 
 #include "mgmt/hosted/host/host.h"
+#include "replication/core/time_units.h"
 
-#define INFO_NS	    (250 * HOST_MS)
-#define STARTING_NS (10 * HOST_MS)   /* interval for INFO until the server is ready */
-#define HUNG_NS	    (3000 * HOST_MS) /* without a reply and without using the CPU */
-#define GAP_MAX_NS  (200 * HOST_MS)  /* after a longer gap, the host itself was paused */
+#define INFO_NS	    (250 * NSEC_PER_MSEC)
+#define STARTING_NS (10 * NSEC_PER_MSEC)  /* interval for INFO until the server is ready */
+#define HUNG_NS	    (3 * NSEC_PER_SEC)	  /* without a reply and without using the CPU */
+#define GAP_MAX_NS  (200 * NSEC_PER_MSEC) /* after a longer gap, the host itself was paused */
 #define REPLY_BYTES (16u << 20)
 #define VALUE_BYTES (512ull << 20) /* the server's usual limit */
 #define UNREAD_S    10u		   /* for which a client may leave many replies in the server */
@@ -264,7 +265,7 @@ static void take_info(struct admin *a, struct text reply)
 	struct admin_info info = parse_info(&a->users, reply);
 
 	info.has_loaded |= a->info.has_loaded;
-	a->write_ns += (info.write_us - min_u64(a->info.write_us, info.write_us)) * 1000;
+	a->write_ns += (info.write_us - min_u64(a->info.write_us, info.write_us)) * NSEC_PER_USEC;
 	a->info = info;
 }
 

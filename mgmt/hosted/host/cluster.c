@@ -7,10 +7,11 @@
 #include "dataplane/client/handle/direct_log.h"
 #include "mgmt/common/ctl_proto.h"
 #include "mgmt/hosted/host/host.h"
+#include "replication/core/time_units.h"
 
-#define READ_NS	      (100 * HOST_MS)
-#define TIMEOUT_NS    (1000 * HOST_MS)
-#define RECOUNT_NS    (200 * HOST_MS)
+#define READ_NS	      (100 * NSEC_PER_MSEC)
+#define TIMEOUT_NS    NSEC_PER_SEC
+#define RECOUNT_NS    (200 * NSEC_PER_MSEC)
 #define RESULTS_MAX   16u
 #define CATALOG_BYTES (HOSTED_MAX * HOSTED_RECORD_BYTES)
 

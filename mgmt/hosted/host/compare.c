@@ -4,12 +4,15 @@
 #include "mgmt/common/log.h"
 #include "mgmt/hosted/host/compare_script.h"
 #include "mgmt/hosted/host/host.h"
+#include "replication/core/time_units.h"
 
-#define PASS_NS	    (600000 * HOST_MS) /* between passes, or REST_FACTOR times the last one */
+#define PASS_NS	    (600 * NSEC_PER_SEC) /* between passes, or REST_FACTOR times the last one */
 #define REST_FACTOR 10u
-#define STEP_NS	    (40 * HOST_MS)
-#define RESULTS_NS  (30000 * HOST_MS)
-#define REPAIR_NS   (60000 * HOST_MS) /* between repairs, in case the servers keep diverging */
+#define STEP_NS	    (40 * NSEC_PER_MSEC)
+#define RESULTS_NS  (30 * NSEC_PER_SEC)
+/* Time between repairs, in case the servers keep diverging. */
+#define REPAIR_NS (60000 * NSEC_PER_MSEC)
+
 #define REPLY_BYTES (16u << 20)
 
 /* Returns NULL unless the node's standby is ready. */
@@ -99,7 +102,7 @@ static void end_pass(struct host *h, uint8_t compared)
 	c->is_requested = false;
 	log_event(LOG_LEVEL_INFO, "compared", "database=%s nodes=0x%02x differing=0x%02x ms=%llu",
 		  h->name, c->result.compared, c->differing,
-		  (unsigned long long)((h->now_ns - c->started_ns) / HOST_MS));
+		  (unsigned long long)((h->now_ns - c->started_ns) / NSEC_PER_MSEC));
 }
 
 /* A standby that differs counts once it has been repaired, so that the pass includes the repair. */

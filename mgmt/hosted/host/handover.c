@@ -6,12 +6,13 @@
 #include "mgmt/common/ctl_proto.h"
 #include "mgmt/common/log.h"
 #include "mgmt/hosted/host/host.h"
+#include "replication/core/time_units.h"
 
 /* From the start of the handover. */
-#define FORWARD_NS (1500 * HOST_MS)
-#define COMMIT_NS  (3500 * HOST_MS)
-#define EXIT_NS	   (5500 * HOST_MS)
-#define STANDBY_NS (300 * HOST_MS) /* for a standby to report that it is leaving */
+#define FORWARD_NS (1500 * NSEC_PER_MSEC)
+#define COMMIT_NS  (3500 * NSEC_PER_MSEC)
+#define EXIT_NS	   (5500 * NSEC_PER_MSEC)
+#define STANDBY_NS (300 * NSEC_PER_MSEC) /* for a standby to report that it is leaving */
 
 void handover_start(struct host *h, uint8_t node, int exit_code)
 {
@@ -83,7 +84,7 @@ void handover_step(struct host *h)
 		o->is_released = handover_release_log(h, o->successor, 0);
 		if (o->is_released && h->primary.is_attached)
 			log_event(LOG_LEVEL_INFO, "handed_over", "ms=%llu",
-				  (unsigned long long)(elapsed_ns / HOST_MS));
+				  (unsigned long long)(elapsed_ns / NSEC_PER_MSEC));
 	}
 	if ((o->is_released && h->relay.count == 0 && peers_are_informed(h)) ||
 	    elapsed_ns >= (h->primary.is_attached ? EXIT_NS : STANDBY_NS))

@@ -17,11 +17,12 @@
 #include "mgmt/os/waiter.h"
 #include "mgmt/redis/net/batch_io.h"
 #include "mgmt/redis/server/sandbox.h"
+#include "replication/core/time_units.h"
 
-#define TICK_NS	      (50 * HOST_MS)
-#define FAST_TICK_NS  (5 * HOST_MS) /* while starting or handing over */
-#define CUT_OFF_NS    (2000 * HOST_MS)
-#define RELEASE_NS    (200 * HOST_MS)
+#define TICK_NS	      (50 * NSEC_PER_MSEC)
+#define FAST_TICK_NS  (5 * NSEC_PER_MSEC) /* while starting or handing over */
+#define CUT_OFF_NS    (2 * NSEC_PER_SEC)
+#define RELEASE_NS    (200 * NSEC_PER_MSEC)
 #define LAST_WORDS_MS 100u
 #define OWN_FILES     128u /* descriptors for uses other than connections */
 
@@ -227,7 +228,7 @@ static uint64_t timeout_ns(const struct host *h)
 	    compare_has_work(h) || (h->primary.is_attached && h->primary.stream.socket.readable))
 		return 0;
 	if (handover_has_started(&h->handover) && !h->handover.is_released)
-		return HOST_MS;
+		return NSEC_PER_MSEC;
 	return cluster_timeout_ns(h);
 }
 

@@ -23,8 +23,6 @@
 #include "mgmt/hosted/host/status.h"
 #include "mgmt/hosted/hosted_catalog.h"
 
-#define HOST_MS 1000000ull
-
 /* Replication offsets equal log positions on every server, so all can share one replication ID. */
 #define HOST_REPLICATION_ID "cccccccccccccccccccccccccccccccccccccccc"
 

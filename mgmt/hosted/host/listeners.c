@@ -9,12 +9,13 @@
 #include "mgmt/common/log.h"
 #include "mgmt/common/service_link.h"
 #include "mgmt/hosted/host/host.h"
+#include "replication/core/time_units.h"
 
 #define BACKLOG	    65535 /* the kernel caps this at somaxconn */
 #define ACCEPTS_MAX 32u	  /* per step, so that existing clients are not starved */
-#define RELOAD_NS   (1000 * HOST_MS)
-#define GIVE_UP_NS  (3000 * HOST_MS)
-#define ADDRESS_NS  (500 * HOST_MS) /* between checks of the service address */
+#define RELOAD_NS   NSEC_PER_SEC
+#define GIVE_UP_NS  (3 * NSEC_PER_SEC)
+#define ADDRESS_NS  (500 * NSEC_PER_MSEC) /* between checks of the service address */
 
 void listeners_init(struct listeners *l, const struct config *config)
 {

@@ -1,11 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "mgmt/hosted/host/mux.h"
 
+#include "replication/core/time_units.h"
+
 #define CROWD	      4u   /* offers in one round, from which multiplexing is worthwhile */
 #define READS_MAX     256u /* in flight per connection */
 #define COMMAND_BYTES 4096u
 #define REPLY_BYTES   32768u /* per read; for a larger one, system calls matter little */
-#define KEEP_NS	      1000000000u
+#define KEEP_NS	      NSEC_PER_SEC
 
 void mux_init(struct mux *m, const struct child *child,
 	      void (*done)(struct mux_read *read, struct text replies))

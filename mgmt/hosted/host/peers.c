@@ -5,11 +5,12 @@
 #include <stdlib.h>
 
 #include "mgmt/hosted/host/host.h"
+#include "replication/core/time_units.h"
 
-#define OWNER_NS   (200 * HOST_MS)
-#define STANDBY_NS (500 * HOST_MS)
-#define READ_NS	   (250 * HOST_MS)
-#define LIVE_NS	   (1500 * HOST_MS)
+#define OWNER_NS   (200 * NSEC_PER_MSEC)
+#define STANDBY_NS (500 * NSEC_PER_MSEC)
+#define READ_NS	   (250 * NSEC_PER_MSEC)
+#define LIVE_NS	   (1500 * NSEC_PER_MSEC)
 #define KEY_BYTES  96u
 
 /* ---- reading ---- */

@@ -6,6 +6,7 @@
 #include "dataplane/client/handle/direct_log.h"
 #include "mgmt/common/log.h"
 #include "mgmt/hosted/host/host.h"
+#include "replication/core/time_units.h"
 
 #define STREAM_BYTES	  (1u << 20) /* per step */
 #define TRANSACTION_BYTES (CAIRN_LOG_RECORD_BYTES_MAX - 4 * STREAM_BYTES)
@@ -14,10 +15,10 @@
  * Commands wait while the cluster is silent or commits nothing. This limits the pops that a
  * successor repeats, and those that commit after their clients have timed out.
  */
-#define SILENT_NS    (500 * HOST_MS)
+#define SILENT_NS    (500 * NSEC_PER_MSEC)
 #define POPS_MAX     256u /* early replies that may not be durable yet, at which commands wait */
-#define KEEPALIVE_NS (500 * HOST_MS)
-#define SLOW_NS	     (1000 * HOST_MS) /* after which the server may be in a long script */
+#define KEEPALIVE_NS (500 * NSEC_PER_MSEC)
+#define SLOW_NS	     NSEC_PER_SEC /* after which the server may be in a long script */
 
 /* The transaction has not committed, so it ends with this server. */
 _Noreturn static void discard_transaction(struct host *h)

@@ -6,22 +6,24 @@
 #include <sys/ioctl.h>
 #include <sys/socket.h>
 
+#include "replication/core/time_units.h"
+
 #define OUTPUT_BYTES (1u << 20) /* buffered per connection */
 /* Once all buffers together exceed MEMORY_BYTES, SCARCE_BYTES replaces the limits for reads and
  * output. */
 #define MEMORY_BYTES (64u << 20)
 #define SCARCE_BYTES 8192u
 
-#define LINGER_NS   1000000000u
-#define GIVE_UP_NS  100000000u /* see discard_abandoned() */
-#define DELIVERY_NS 500000000u /* for which an early reply may delay the log */
+#define LINGER_NS   NSEC_PER_SEC
+#define GIVE_UP_NS  (100 * NSEC_PER_MSEC) /* see discard_abandoned() */
+#define DELIVERY_NS (500 * NSEC_PER_MSEC) /* for which an early reply may delay the log */
 
 /*
  * In RELAY_CLOSING, a client without output for QUIET_NS is taken to be blocked. After BURST_BYTES,
  * the server may instead have further replies that did not fit into the socket.
  */
-#define QUIET_NS       20000000u
-#define BURST_QUIET_NS 1000000000u
+#define QUIET_NS       (20 * NSEC_PER_MSEC)
+#define BURST_QUIET_NS NSEC_PER_SEC
 #define BURST_BYTES    32768u
 
 struct client {

@@ -4,12 +4,14 @@
 #include "dataplane/client/handle/direct_log.h"
 #include "mgmt/common/pulse_file.h"
 #include "mgmt/hosted/host/host.h"
+#include "replication/core/time_units.h"
 
-#define BEAT_NS	     (100 * HOST_MS)
-#define ECHO_BEATS   3u		     /* the oldest beat that a standby may echo */
-#define SILENT_NS    (400 * HOST_MS) /* well below the time after which a standby takes over */
-#define TRANSIT_NS   (50 * HOST_MS)  /* the usual age of a pulse when it is read */
-#define CALM_NS	     (1000 * HOST_MS)
+#define BEAT_NS	   (100 * NSEC_PER_MSEC)
+#define ECHO_BEATS 3u /* the oldest beat that a standby may echo */
+/* Well below the time after which a standby takes over. */
+#define SILENT_NS    (400 * NSEC_PER_MSEC)
+#define TRANSIT_NS   (50 * NSEC_PER_MSEC) /* the usual age of a pulse when it is read */
+#define CALM_NS	     NSEC_PER_SEC
 #define COMMANDS_MAX 4u /* per beat, in a database that is idle */
 
 /* A pulse is the sender's Unix time, and a word with its tag, the owner's beat and a flag. */

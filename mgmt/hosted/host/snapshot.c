@@ -4,15 +4,20 @@
 #include "mgmt/common/ctl_proto.h"
 #include "mgmt/common/log.h"
 #include "mgmt/hosted/host/host.h"
+#include "replication/core/time_units.h"
 
-#define READ_BYTES	   (256u << 10)
-#define LOG_BYTES_LEAST	   (32u << 20) /* a shorter log is not worth a fork */
-#define RETRY_NS	   (1000 * HOST_MS)
-#define PINS_NS		   (400 * HOST_MS) /* for which pins are respected even if space is short */
-#define SILENT_NS	   (5000 * HOST_MS)
-#define NS_PER_BYTE	   30u		   /* that the server may take to compress a value */
-#define GAP_MAX_NS	   (200 * HOST_MS) /* after a longer gap, the host itself was paused */
-#define REPLAY_NS	   (5000 * HOST_MS)
+#define READ_BYTES	(256u << 10)
+#define LOG_BYTES_LEAST (32u << 20) /* a shorter log is not worth a fork */
+#define RETRY_NS	NSEC_PER_SEC
+/* How long pins are respected even if space is short. */
+#define PINS_NS (400 * NSEC_PER_MSEC)
+
+#define SILENT_NS   (5 * NSEC_PER_SEC)
+#define NS_PER_BYTE 30u /* that the server may take to compress a value */
+/* After a longer gap, the host itself was paused. */
+#define GAP_MAX_NS (200 * NSEC_PER_MSEC)
+
+#define REPLAY_NS	   (5 * NSEC_PER_SEC)
 #define REPLAY_NS_PER_BYTE 50u /* of the snapshot; a large one is worth a longer replay */
 #define FAILURES_MAX	   2u
 #define VALKEY_9	   (WRITERS_VALKEY | 0x090000u)
@@ -230,7 +235,7 @@ static void detect_hang(struct host *h, uint64_t elapsed_ns)
 	    (peers_standbys(h) == 0 && !lacks_space(h)))
 		return;
 	log_event(LOG_LEVEL_WARNING, "snapshot_hung", "ms=%llu",
-		  (unsigned long long)(s->silent_ns / HOST_MS));
+		  (unsigned long long)(s->silent_ns / NSEC_PER_MSEC));
 	handover_start(h, HOSTED_ANY_NODE, CTL_EXIT_RESTART);
 }
 
@@ -321,11 +326,11 @@ static void publish(struct host *h)
 	s->stage = SNAPSHOT_IDLE;
 	s->count++;
 	s->failures = 0;
-	s->time_s = host_unix_ms() / 1000;
+	s->time_s = host_unix_ms() / MSEC_PER_SEC;
 	log_event(LOG_LEVEL_INFO, "snapshot", "position=%llu bytes=%llu ms=%llu",
 		  (unsigned long long)log->snapshot_position,
 		  (unsigned long long)log->snapshot_bytes,
-		  (unsigned long long)((h->now_ns - s->started_ns) / HOST_MS));
+		  (unsigned long long)((h->now_ns - s->started_ns) / NSEC_PER_MSEC));
 }
 
 void snapshot_step(struct host *h)

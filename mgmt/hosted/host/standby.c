@@ -11,19 +11,20 @@
 #include "mgmt/common/ctl_proto.h"
 #include "mgmt/common/log.h"
 #include "mgmt/hosted/host/host.h"
+#include "replication/core/time_units.h"
 
 #define APPLICATION	"cairn-host"
 #define FEED_BYTES	(256u << 10) /* queued for the server */
 #define HANDSHAKE_BYTES 4096u
-#define PIN_NS		(3000 * HOST_MS)
-#define BATCH_NS	(20 * HOST_MS) /* between reads; a takeover reads the rest anyway */
-#define LAG_MAX_NS	(1500 * HOST_MS)
+#define PIN_NS		(3 * NSEC_PER_SEC)
+#define BATCH_NS	(20 * NSEC_PER_MSEC) /* between reads; a takeover reads the rest anyway */
+#define LAG_MAX_NS	(1500 * NSEC_PER_MSEC)
 #define VALKEY_8_1	(WRITERS_VALKEY | 0x080100u)
 
 /* How long the owner may be silent. */
-#define PREFERRED_NS (1000 * HOST_MS)
-#define OTHERS_NS    (1400 * HOST_MS)
-#define UNFIT_NS     (86400000 * HOST_MS)
+#define PREFERRED_NS NSEC_PER_SEC
+#define OTHERS_NS    (1400 * NSEC_PER_MSEC)
+#define UNFIT_NS     (86400 * NSEC_PER_SEC)
 
 /* ---- the server's handshake ---- */
 

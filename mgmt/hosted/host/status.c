@@ -11,10 +11,11 @@
 #include "mgmt/common/log.h"
 #include "mgmt/hosted/host/host.h"
 #include "mgmt/os/file.h"
+#include "replication/core/time_units.h"
 
 #define PATH_BYTES (CONFIG_PATH_BYTES + 64)
-#define BUSY_NS	   (5000 * HOST_MS)
-#define STALLED_NS (3000 * HOST_MS)
+#define BUSY_NS	   (5 * NSEC_PER_SEC)
+#define STALLED_NS (3 * NSEC_PER_SEC)
 
 static int map_report(struct host_status *s, const char *path)
 {
@@ -150,7 +151,8 @@ static void find_problem(struct host *h, struct problem *p)
 		*p = h->admin.problem;
 	else if (llabs(skew_ms) > HOSTED_SKEW_MS)
 		problem_set(p, PROBLEM_HOSTED_CLOCK, "this node's clock is %lld s %s the owner's",
-			    (llabs(skew_ms) + 500) / 1000, skew_ms > 0 ? "ahead of" : "behind");
+			    (llabs(skew_ms) + 500) / MSEC_PER_SEC,
+			    skew_ms > 0 ? "ahead of" : "behind");
 	else if (h->child.is_root)
 		problem_set(p, PROBLEM_HOSTED_UNCONFINED,
 			    "%s runs as root, because it cannot be started as another user",
@@ -184,7 +186,7 @@ static void describe_owner(struct host *h, struct hosted_report *r)
 	r->repairs = h->primary.compare.repairs;
 	r->evicted_keys = h->admin.info.evicted_keys;
 	r->snapshots = h->snapshot.count;
-	r->throttled_ms = h->snapshot.throttled_ns / HOST_MS;
+	r->throttled_ms = h->snapshot.throttled_ns / NSEC_PER_MSEC;
 }
 
 void status_publish(struct host *h)
@@ -201,9 +203,10 @@ void status_publish(struct host *h)
 		.server_pid = h->child.pid,
 		.epoch = h->log ? cairn_log_status(h->log)->term : 0,
 		.skew_ms = peers_skew_ms(h),
-		.lag_ms = h->standby.caught_up_ns ? (h->now_ns - h->standby.caught_up_ns) / HOST_MS
-						  : 0,
-		.busy_ms = admin_busy_ns(h) / HOST_MS,
+		.lag_ms = h->standby.caught_up_ns
+				  ? (h->now_ns - h->standby.caught_up_ns) / NSEC_PER_MSEC
+				  : 0,
+		.busy_ms = admin_busy_ns(h) / NSEC_PER_MSEC,
 		.certificate_expires_s = tls->context ? (uint64_t)max_i64(tls->valid.until, 1) : 0,
 		.memory_bytes = info->memory_bytes,
 		.memory_bytes_max = h->definition.memory_bytes,

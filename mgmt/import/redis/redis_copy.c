@@ -10,6 +10,7 @@
 #include "mgmt/formats/kv_text.h"
 #include "mgmt/import/redis/redis_scan.h"
 #include "mgmt/kv/kv_scan.h"
+#include "replication/core/time_units.h"
 
 #define NAMED_MAX	     10u
 #define PROGRESS_TERMINAL_MS 200
@@ -352,7 +353,8 @@ static bool extra_done(void *user, const struct kv_record *r, const struct cairn
 	}
 	/* A key that has expired in the source may last slightly longer in the cluster. */
 	if (result->number > 0 &&
-	    result->number / 1000000 <= redis_target_tolerance_ms(&c->target, redis_entry_now_ms()))
+	    result->number / NSEC_PER_MSEC <=
+		    redis_target_tolerance_ms(&c->target, redis_entry_now_ms()))
 		return true;
 	layout_key(name, &key);
 	const uint64_t *mark = source_mark(c, key.db, name);

@@ -7,10 +7,11 @@
 
 #include "mgmt/os/clock.h"
 #include "mgmt/redis/data/hashes.h"
+#include "replication/core/time_units.h"
 
 int64_t redis_entry_now_ms(void)
 {
-	return (int64_t)(clock_read_ns(CLOCK_BOOTTIME) / 1000000);
+	return (int64_t)(clock_read_ns(CLOCK_BOOTTIME) / NSEC_PER_MSEC);
 }
 
 void redis_entry_mark(struct redis_entry *e, enum redis_status status, const char *format, ...)

@@ -13,8 +13,9 @@
 #include "mgmt/import/redis/redis_settings.h"
 #include "mgmt/kv/kv_signal.h"
 #include "mgmt/redis/data/call.h"
+#include "replication/core/time_units.h"
 
-#define SILENCE_NS 10000000000ull
+#define SILENCE_NS (10 * NSEC_PER_SEC)
 
 /* ---- options ---- */
 
@@ -80,7 +81,7 @@ static int read_options(struct redis_copy *c, const struct ctl_call *call)
 	if (!rc)
 		rc = kv_pipe_options(pipe, call);
 	pipe->silence_ns = args_option(call, "patience") ? pipe->record_ns : SILENCE_NS;
-	c->link.timeout_ms = pipe->record_ns / 1000000;
+	c->link.timeout_ms = pipe->record_ns / NSEC_PER_MSEC;
 	c->link.ca_file = args_option(call, "cacert");
 	c->link.server_name = args_option(call, "server-name");
 	c->link.cert_file = args_option(call, "cert");
@@ -196,7 +197,8 @@ static int report(const struct ctl_call *call, const struct redis_copy *c, bool 
 						   "unsupported", "too_large",	"field_ttl",
 						   "high_db",	  "denied",	NULL };
 	const struct redis_counts *n = &c->counts;
-	double seconds = (double)max_i64(redis_entry_now_ms() - c->target.started_ms, 1) / 1000;
+	double seconds =
+		(double)max_i64(redis_entry_now_ms() - c->target.started_ms, 1) / MSEC_PER_SEC;
 	json_t *o = json_pack("{s:b, s:b, s:f}", "dry_run", c->dry_run, "complete", complete,
 			      "seconds", seconds);
 

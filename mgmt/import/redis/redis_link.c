@@ -9,6 +9,7 @@
 #include "mgmt/cli/output.h"
 #include "mgmt/common/error_id.h"
 #include "mgmt/kv/kv_signal.h"
+#include "replication/core/time_units.h"
 
 #define POLL_MS		100
 #define IO_BYTES	16384
@@ -303,8 +304,8 @@ bool redis_link_select(struct redis_link *l, uint32_t db)
 
 bool redis_link_open(struct redis_link *l)
 {
-	struct timeval timeout = { (time_t)(l->timeout_ms / 1000),
-				   (suseconds_t)(l->timeout_ms % 1000 * 1000) };
+	struct timeval timeout = { (time_t)(l->timeout_ms / MSEC_PER_SEC),
+				   (suseconds_t)(l->timeout_ms % MSEC_PER_SEC * USEC_PER_MSEC) };
 	uint32_t db = l->db;
 
 	redis_link_close(l);

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "mgmt/redis/data/hashes.h"
+#include "replication/core/time_units.h"
 
 #define PAGE_KEYS	  1000u
 #define BATCH_BYTES	  (4u << 20)
@@ -165,7 +166,7 @@ static bool take_ttl(struct redis_scan *s, struct redis_entry *e, const redisRep
 		e->status = REDIS_GONE;
 	else
 		e->expires_ms =
-			redis_entry_now_ms() + min_i64(r->integer, CAIRN_TIME_MAX / 1000000);
+			redis_entry_now_ms() + min_i64(r->integer, CAIRN_TIME_MAX / NSEC_PER_MSEC);
 	return true;
 }
 

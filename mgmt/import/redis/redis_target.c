@@ -2,16 +2,17 @@
 #include "mgmt/import/redis/redis_target.h"
 
 #include "mgmt/kv/kv_signal.h"
+#include "replication/core/time_units.h"
 
-#define NS_PER_MS	    1000000
 #define WRITE_ATTEMPTS	    3
 #define COPY_TOLERANCE_MS   1000
 #define VERIFY_TOLERANCE_MS 2000
+#define PERMILLE	    1000
 
 int64_t redis_target_tolerance_ms(const struct redis_target *t, int64_t expires_ms)
 {
 	/* The nodes' allowance for clock drift is proportional to the TTL. */
-	return VERIFY_TOLERANCE_MS + max_i64(expires_ms - t->started_ms, 0) * 3 / 1000;
+	return VERIFY_TOLERANCE_MS + max_i64(expires_ms - t->started_ms, 0) * 3 / PERMILLE;
 }
 
 static void fill_record(const struct redis_target *t, const struct redis_entry *e,
@@ -35,7 +36,7 @@ static void fill_record(const struct redis_target *t, const struct redis_entry *
 	r->expected = e->version;
 	/* A key that has just expired must still replace an older value. */
 	if (e->expires_ms != 0)
-		r->ttl_ns = (uint64_t)max_i64(e->expires_ms - e->requested_ms, 1) * NS_PER_MS;
+		r->ttl_ns = (uint64_t)max_i64(e->expires_ms - e->requested_ms, 1) * NSEC_PER_MSEC;
 }
 
 static bool next_record(void *user, struct kv_record *r)
@@ -67,14 +68,15 @@ static bool read_done(void *user, const struct kv_record *r, const struct cairn_
 	}
 	struct redis_stored stored = { .exists = result->status == CAIRN_OK,
 				       .value = { value.data, value.bytes },
-				       .ttl_ms = (result->number + NS_PER_MS - 1) / NS_PER_MS,
+				       .ttl_ms =
+					       (result->number + NSEC_PER_MSEC - 1) / NSEC_PER_MSEC,
 				       .now_ms = redis_entry_now_ms() };
 	int64_t tolerance_ms =
 		t->verifying ? redis_target_tolerance_ms(t, e->expires_ms) : COPY_TOLERANCE_MS;
 	const char *difference = redis_entry_difference(e, &stored, tolerance_ms);
 	/* A key may expire up to 0.1% early in the cluster. */
 	int64_t early_ms =
-		t->verifying ? (stored.now_ms - t->started_ms) / 1000 + COPY_TOLERANCE_MS : 0;
+		t->verifying ? (stored.now_ms - t->started_ms) / PERMILLE + COPY_TOLERANCE_MS : 0;
 
 	e->version = stored.exists ? result->version : (struct cairn_version) { 0 };
 	if (!stored.exists && e->expires_ms != 0 && e->expires_ms <= stored.now_ms + early_ms)

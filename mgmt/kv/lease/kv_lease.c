@@ -8,8 +8,8 @@
 #include "mgmt/kv/kv_print.h"
 #include "mgmt/os/clock.h"
 #include "replication/core/base.h"
+#include "replication/core/time_units.h"
 
-#define NS_PER_MS	 1000000u
 #define OPERATIONS	 64u
 #define RENEWALS_PER_TTL 3u
 #define RETRY_MS	 50u
@@ -107,7 +107,7 @@ int kv_lease_grant(const struct ctl_call *call)
 	if (call->format == CTL_JSON)
 		return output_json("cairn.lease/1",
 				   json_pack("{s:o, s:I}", "id", id_json(id), "ttl_ms",
-					     (json_int_t)(ttl_ns / NS_PER_MS)));
+					     (json_int_t)(ttl_ns / NSEC_PER_MSEC)));
 	printf(LEASE_ID_FORMAT "\n", id);
 	return output_flush();
 }
@@ -178,7 +178,7 @@ static enum cairn_status keep_alive(struct kv_target *target, uint64_t id)
 	for (bool warned = false;;) {
 		enum cairn_status status =
 			period_ns == 0 ? read_period(target->client, id, &period_ns) : CAIRN_OK;
-		uint64_t next_ms = clock_now_ms() + period_ns / NS_PER_MS, now_ms;
+		uint64_t next_ms = clock_now_ms() + period_ns / NSEC_PER_MSEC, now_ms;
 
 		if (status == CAIRN_OK)
 			status = renew_within(target->client, id,
@@ -211,8 +211,8 @@ int kv_lease_keep_alive(const struct ctl_call *call)
 
 static json_t *seconds_json(uint64_t ns)
 {
-	return json_sprintf("%" PRIu64 ".%03" PRIu64 "s", ns / NS_PER_MS / 1000,
-			    ns / NS_PER_MS % 1000);
+	return json_sprintf("%" PRIu64 ".%03" PRIu64 "s", ns / NSEC_PER_MSEC / MSEC_PER_SEC,
+			    ns / NSEC_PER_MSEC % MSEC_PER_SEC);
 }
 
 static int print_json(const struct cairn_lease_info *info)
@@ -223,8 +223,8 @@ static int print_json(const struct cairn_lease_info *info)
 		json_array_append_new(keys, kv_text(info->keys[i].data, info->keys[i].bytes));
 	return output_json("cairn.lease/1",
 			   json_pack("{s:o, s:I, s:I, s:o, s:I}", "id", id_json(info->id), "ttl_ms",
-				     (json_int_t)(info->ttl_ns / NS_PER_MS), "remaining_ms",
-				     (json_int_t)(info->remaining_ns / NS_PER_MS), "keys", keys,
+				     (json_int_t)(info->ttl_ns / NSEC_PER_MSEC), "remaining_ms",
+				     (json_int_t)(info->remaining_ns / NSEC_PER_MSEC), "keys", keys,
 				     "locks", (json_int_t)info->lock_count));
 }
 

@@ -23,11 +23,11 @@
 #include "mgmt/kv/lease/lock_job.h"
 #include "mgmt/os/clock.h"
 #include "replication/core/base.h"
+#include "replication/core/time_units.h"
 
-#define NS_PER_MS	     1000000u
-#define RECHECK_NS	     10000000u
+#define RECHECK_NS	     (10 * NSEC_PER_MSEC)
 #define STOPPED_RECHECK_MS   100u
-#define LINGER_NOTE_NS	     5000000000ull
+#define LINGER_NOTE_NS	     (5 * NSEC_PER_SEC)
 #define WATCHDOG_SHARE	     20u /* of the TTL */
 #define EXIT_CANNOT_EXECUTE  126 /* as in the shell */
 #define EXIT_NO_SUCH_COMMAND 127
@@ -173,7 +173,7 @@ static struct lock_relay_signal await_fd(struct holder *h, int fd, uint64_t dead
 	uint64_t now_ns = lock_job_now_ns(), left_ns = max_u64(deadline_ns, now_ns) - now_ns;
 	struct lock_relay_signal signal;
 
-	poll(fds, ARRAY_LEN(fds), (int)min_u64(left_ns / NS_PER_MS + 1, INT_MAX));
+	poll(fds, ARRAY_LEN(fds), (int)min_u64(left_ns / NSEC_PER_MSEC + 1, INT_MAX));
 	(void)cairn_lock_poll(h->lock);
 	signal = next_signal(h);
 	h->is_interrupted |= is_ending(signal.number);
@@ -359,7 +359,7 @@ static enum outcome supervise(struct holder *h, struct lock_job *job)
 static void stop(struct holder *h, struct lock_job *job, uint64_t grace_ns)
 {
 	uint64_t kill_ns = min_u64(h->until_ns, lock_job_now_ns() + grace_ns);
-	uint64_t pause_ns = NS_PER_MS;
+	uint64_t pause_ns = NSEC_PER_MSEC;
 
 	if (grace_ns != 0)
 		lock_job_terminate();

@@ -10,8 +10,8 @@
 
 #include "mgmt/os/clock.h"
 #include "replication/core/base.h"
+#include "replication/core/time_units.h"
 
-#define NS_PER_S	 1000000000ull
 #define INHERITED_FD_MIN 10 /* shell scripts redirect the lower descriptors */
 
 uint64_t lock_job_now_ns(void)
@@ -21,8 +21,8 @@ uint64_t lock_job_now_ns(void)
 
 void lock_job_extend(struct lock_job *job, uint64_t deadline_ns)
 {
-	const struct itimerspec at = { .it_value = { (time_t)(deadline_ns / NS_PER_S),
-						     (long)(deadline_ns % NS_PER_S) } };
+	const struct itimerspec at = { .it_value = { (time_t)(deadline_ns / NSEC_PER_SEC),
+						     (long)(deadline_ns % NSEC_PER_SEC) } };
 
 	must(timer_settime(job->watchdog, TIMER_ABSTIME, &at, NULL) == 0);
 }

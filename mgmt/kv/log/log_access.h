@@ -5,9 +5,10 @@
 
 #include "dataplane/client/handle/direct_log.h"
 #include "mgmt/kv/kv.h"
+#include "replication/core/time_units.h"
 
-#define LOG_STEP_NS    100000000ull  /* between checks of a wait's end */
-#define LOG_SILENCE_NS 1000000000ull /* after which a writer counts as gone */
+#define LOG_STEP_NS    (100 * NSEC_PER_MSEC) /* between checks of a wait's end */
+#define LOG_SILENCE_NS NSEC_PER_SEC	     /* after which a writer counts as gone */
 
 struct log_summary {
 	char name[CLOG_NAME_BYTES];

@@ -10,6 +10,7 @@
 #include "mgmt/common/error_id.h"
 #include "mgmt/kv/kv_print.h"
 #include "mgmt/kv/log/log_priv.h"
+#include "replication/core/time_units.h"
 
 #define LINE_BYTES_MAX (16u << 20)
 
@@ -34,7 +35,8 @@ static int await_input(struct log_access *a)
 		    !log_access_is_patient(a))
 			return log_access_fail(a);
 		poll(fds, 2,
-		     (int)((min_u64(cairn_sleep_ns(a->client), LOG_STEP_NS) + 999999) / 1000000));
+		     (int)((min_u64(cairn_sleep_ns(a->client), LOG_STEP_NS) + NSEC_PER_MSEC - 1) /
+			   NSEC_PER_MSEC));
 	} while (fds[0].revents == 0);
 	return CTL_EXIT_OK;
 }

@@ -8,6 +8,7 @@
 #include "mgmt/kv/log/log_priv.h"
 #include "mgmt/kv/log/log_segments.h"
 #include "mgmt/os/waiter.h"
+#include "replication/core/time_units.h"
 
 #define RETRY_MS 20u
 
@@ -23,7 +24,7 @@ static struct cairn_bytes read_key(void *context, struct clog_key key)
 	const struct log_access *a = source->access;
 	uint8_t text[CLOG_KEY_BYTES];
 	const struct cairn_bytes name = { text, clog_key_write(a->name, key, text) };
-	struct waiter waiter = waiter_start(a->patience_ns / 1000000, RETRY_MS);
+	struct waiter waiter = waiter_start(a->patience_ns / NSEC_PER_MSEC, RETRY_MS);
 	struct cairn_result result;
 
 	while (source->error == CAIRN_OK) {

@@ -8,6 +8,7 @@
 #include "mgmt/kv/kv_scan.h"
 #include "mgmt/kv/log/log_priv.h"
 #include "replication/core/space/hosted_space.h"
+#include "replication/core/time_units.h"
 
 static json_t *text_or_null(const char *text)
 {
@@ -87,7 +88,7 @@ static int read_pins(const struct log_access *a, json_t *pins)
 		json_array_append_new(pins, json_pack("{s:o, s:I, s:I}", "instance",
 						      text_or_null(pin.instance), "position",
 						      (json_int_t)pin.place.position, "ttl_ms",
-						      (json_int_t)(r.number / 1000000)));
+						      (json_int_t)(r.number / NSEC_PER_MSEC)));
 	}
 	return CTL_EXIT_OK;
 }

@@ -2,8 +2,9 @@
 #include "mgmt/redis/data/call.h"
 
 #include "replication/core/number.h"
+#include "replication/core/time_units.h"
 
-#define MS_MAX ((int64_t)(CAIRN_TIME_MAX / 1000000))
+#define MS_MAX ((int64_t)(CAIRN_TIME_MAX / NSEC_PER_MSEC))
 
 bool call_integer(struct call *c, uint32_t argument, int64_t *ret_number)
 {
@@ -41,7 +42,7 @@ bool call_unit(struct text word, struct item_expiry *ret_unit)
 	if (!at && !text_is(word, "ex") && !text_is(word, "px"))
 		return false;
 	ret_unit->expiry = at ? CAIRN_EXPIRY_AT : CAIRN_EXPIRY_IN;
-	ret_unit->ms = text_lower(word.data[0]) == 'e' ? 1000 : 1;
+	ret_unit->ms = text_lower(word.data[0]) == 'e' ? MSEC_PER_SEC : 1;
 	return true;
 }
 

@@ -9,6 +9,7 @@
 
 #include "mgmt/redis/data/item.h"
 #include "mgmt/redis/resp/reply.h"
+#include "replication/core/time_units.h"
 
 #define CALL_DATABASES 16u
 
@@ -36,7 +37,7 @@ static inline struct item *call_item(const struct call *c, uint32_t key)
 
 static inline int64_t call_now_ms(const struct call *c)
 {
-	return c->now_us / 1000;
+	return c->now_us / USEC_PER_MSEC;
 }
 
 static inline bool call_is(const struct call *c, const char *name)

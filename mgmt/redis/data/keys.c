@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "mgmt/redis/data/keys.h"
 
+#include "replication/core/time_units.h"
+
 #define SAME_OBJECT    "ERR source and destination objects are the same"
 #define ENTRY_BYTES    84 /* the store's overhead per key */
 #define EMBEDDED_BYTES 44u
@@ -118,8 +120,8 @@ static bool may_expire(struct call *c, uint32_t only, struct item_expiry d)
 void keys_expire(struct call *c)
 {
 	bool at = call_is(c, "expireat") || call_is(c, "pexpireat");
-	struct item_expiry deadline,
-		unit = { at ? CAIRN_EXPIRY_AT : CAIRN_EXPIRY_IN, c->name[0] == 'p' ? 1 : 1000 };
+	struct item_expiry deadline, unit = { at ? CAIRN_EXPIRY_AT : CAIRN_EXPIRY_IN,
+					      c->name[0] == 'p' ? 1 : MSEC_PER_SEC };
 	struct item *i = call_item(c, 0);
 	uint32_t only = 0;
 
@@ -160,7 +162,7 @@ void keys_ttl(struct call *c)
 
 	if (ms > 0 && strstr(c->name, "time"))
 		ms += call_now_ms(c);
-	reply_integer(c->reply, ms < 0 || c->name[0] == 'p' ? ms : (ms + 500) / 1000);
+	reply_integer(c->reply, ms < 0 || c->name[0] == 'p' ? ms : (ms + 500) / MSEC_PER_SEC);
 }
 
 /* ---- RENAME, MOVE and COPY ---- */

@@ -4,6 +4,7 @@
 #include <math.h>
 
 #include "mgmt/redis/data/keys.h"
+#include "replication/core/time_units.h"
 
 enum condition { ALWAYS, IF_ABSENT, IF_PRESENT, IF_EQUAL, IF_NOT_EQUAL };
 
@@ -176,7 +177,7 @@ void strings_setex(struct call *c)
 {
 	struct set s = { .condition = ALWAYS };
 
-	if (call_expiry(c, 2, item_in(call_is(c, "setex") ? 1000 : 1), false, &s.deadline))
+	if (call_expiry(c, 2, item_in(call_is(c, "setex") ? MSEC_PER_SEC : 1), false, &s.deadline))
 		set(c, &s, c->argv[3]);
 }
 

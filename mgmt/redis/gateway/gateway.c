@@ -1,12 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "mgmt/redis/gateway/gateway.h"
 
+#include "replication/core/time_units.h"
+
 void gateway_init(struct gateway *g, struct backend *backend, uint64_t seed)
 {
 	list_init(&g->alarms.waiting);
 	g->queues = (struct queues) { .backend = backend,
 				      .alarms = &g->alarms,
-				      .timeout_ns = g->settings.timeout_ms * ALARM_MS,
+				      .timeout_ns = g->settings.timeout_ms * NSEC_PER_MSEC,
 				      .by_name.seed = seed };
 	g->flush_queues = g->queues;
 	queue_init_all(&g->queues);

@@ -5,6 +5,8 @@
 #include <sys/epoll.h>
 #include <unistd.h>
 
+#include "replication/core/time_units.h"
+
 #define EVENTS_MAX 256
 #define STREAM	   (EPOLLIN | EPOLLRDHUP | EPOLLET)
 
@@ -51,7 +53,8 @@ void socket_record(struct socket *s, uint32_t events, struct list *ready)
 void socket_poll(int poll, uint64_t timeout_ns, struct list *ready)
 {
 	struct epoll_event events[EVENTS_MAX];
-	int timeout_ms = (int)((min_u64(timeout_ns, 1000000000) + 999999) / 1000000);
+	int timeout_ms =
+		(int)((min_u64(timeout_ns, NSEC_PER_SEC) + NSEC_PER_MSEC - 1) / NSEC_PER_MSEC);
 	int count = epoll_wait(poll, events, EVENTS_MAX, timeout_ms);
 
 	for (int i = 0; i < count; i++)

@@ -5,6 +5,7 @@
 
 #include "mgmt/redis/script/convert.h"
 #include "mgmt/redis/script/globals.h"
+#include "replication/core/time_units.h"
 
 #define CHUNK_NAME	 "@user_script"
 #define SOURCE_BYTES_MAX (1u << 20)
@@ -84,7 +85,7 @@ static void report_limit(enum runtime_result limit, const struct runtime_budget 
 		reply_error(reply,
 			    STOPPED "it used more than %" PRIu64
 				    " ms of CPU time. Do less work per call",
-			    budget->cpu_ns / 1000000);
+			    budget->cpu_ns / NSEC_PER_MSEC);
 		break;
 	case RUNTIME_MEMORY:
 		reply_error(reply,

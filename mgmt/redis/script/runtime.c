@@ -11,12 +11,12 @@
 #include <unistd.h>
 
 #include "mgmt/redis/resp/list.h"
+#include "replication/core/time_units.h"
 
 #define IMAGE_BYTES_MAX (128u << 10)
 #define STACK_BYTES_MAX (512u << 10) /* a thread's default stack has at least 2 MiB */
 #define TIMER_SIGNAL	SIGVTALRM
-#define SECOND_NS	1000000000u
-#define RETRY_NS	1000000u
+#define RETRY_NS	NSEC_PER_MSEC
 
 /* The header of every allocation. Lua and cjson need only 8-byte alignment. */
 struct block {
@@ -76,12 +76,12 @@ void runtime_check_stack(void)
 /* Start the timer, or stop it if ns is 0. Returns the time that was left. */
 static uint64_t set_timer(struct runtime *r, uint64_t ns)
 {
-	struct itimerspec next = { .it_value = { (time_t)(ns / SECOND_NS),
-						 (long)(ns % SECOND_NS) } };
+	struct itimerspec next = { .it_value = { (time_t)(ns / NSEC_PER_SEC),
+						 (long)(ns % NSEC_PER_SEC) } };
 	struct itimerspec old;
 
 	must(timer_settime(r->timer, 0, &next, &old) == 0);
-	return (uint64_t)old.it_value.tv_sec * SECOND_NS + (uint64_t)old.it_value.tv_nsec;
+	return (uint64_t)old.it_value.tv_sec * NSEC_PER_SEC + (uint64_t)old.it_value.tv_nsec;
 }
 
 /* A callback of dl_iterate_phdr. The simpler _dl_find_object would require glibc 2.35. */

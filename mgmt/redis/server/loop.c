@@ -9,6 +9,7 @@
 #include "mgmt/common/gateway_table.h"
 #include "mgmt/common/log.h"
 #include "mgmt/os/clock.h"
+#include "replication/core/time_units.h"
 
 #define EVENTS_MAX 256
 
@@ -26,7 +27,7 @@ void loop_watch(const struct loop *l, int fd, uint32_t events, uint64_t tag)
 static void read_clocks(struct alarms *alarms)
 {
 	cluster_read_clocks(alarms);
-	alarms->unix_us = (int64_t)(clock_unix_ns() / 1000);
+	alarms->unix_us = (int64_t)(clock_unix_ns() / NSEC_PER_USEC);
 }
 
 static uint32_t take_event(struct loop *l, const struct epoll_event *event)
@@ -48,8 +49,8 @@ static int sleep_ms(const struct loop *l, uint64_t limit_ns)
 
 	if (ns == 0 || !list_is_empty(&g->notified))
 		return 0;
-	ns = min_u64(min_u64(ns, cluster_sleep_ns(&l->backend)), 60000 * ALARM_MS);
-	return (int)((ns + ALARM_MS - 1) / ALARM_MS);
+	ns = min_u64(min_u64(ns, cluster_sleep_ns(&l->backend)), 60000 * NSEC_PER_MSEC);
+	return (int)((ns + NSEC_PER_MSEC - 1) / NSEC_PER_MSEC);
 }
 
 static void lock_shared(struct loops *all)

@@ -9,8 +9,9 @@
 #include "mgmt/os/file.h"
 #include "mgmt/redis/gateway/pubsub/notifications.h"
 #include "mgmt/redis/server/cluster.h"
+#include "replication/core/time_units.h"
 
-#define INTERVAL_NS (250 * ALARM_MS)
+#define INTERVAL_NS (250 * NSEC_PER_MSEC)
 
 int report_open(const struct config *config, uint32_t loop_count,
 		struct redis_report_region **ret_region, struct problem *p)
@@ -91,9 +92,9 @@ static void publish(struct alarm *t)
 		.bytes_out = g->count.bytes_out,
 		.split = g->count.split,
 		.chunks = g->count.chunks,
-		.split_recently =
-			g->split_ns != 0 && g->alarms.now_ns - g->split_ns <
-						    ALARM_MS * 60000 * REDIS_REPORT_RECENT_MINUTES,
+		.split_recently = g->split_ns != 0 &&
+				  g->alarms.now_ns - g->split_ns <
+					  NSEC_PER_MSEC * 60000 * REDIS_REPORT_RECENT_MINUTES,
 		.limits = limits_reached(g),
 		.is_unverifiable = r->is_unverifiable,
 		.open_users = g->acl.open_users,

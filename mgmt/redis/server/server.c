@@ -22,13 +22,17 @@
 #include "mgmt/redis/server/listener.h"
 #include "mgmt/redis/server/loop.h"
 #include "mgmt/redis/server/sandbox.h"
+#include "replication/core/time_units.h"
 
-#define ACCEPTS_MAX  32u  /* per loop iteration, so that existing clients are not starved */
-#define OWN_FILES    128u /* descriptors per thread for uses other than connections */
-#define MAINTAIN_NS  (1000 * ALARM_MS)
-#define RETRY_NS     (100 * ALARM_MS) /* retry interval while a listener is not open */
-#define WITHDRAW_NS  (100 * ALARM_MS) /* time to delete the subscriber counts before exiting */
-#define EXIT_POLL_NS (5 * ALARM_MS)   /* interval for checking whether all threads have drained */
+#define ACCEPTS_MAX 32u	 /* per loop iteration, so that existing clients are not starved */
+#define OWN_FILES   128u /* descriptors per thread for uses other than connections */
+#define MAINTAIN_NS NSEC_PER_SEC
+#define RETRY_NS    (100 * NSEC_PER_MSEC) /* retry interval while a listener is not open */
+/* Time to delete the subscriber counts before exiting. */
+#define WITHDRAW_NS (100 * NSEC_PER_MSEC)
+
+/* Interval for checking whether all threads have drained. */
+#define EXIT_POLL_NS (5 * NSEC_PER_MSEC)
 
 /* The epoll tags are the indexes of the listeners and this one. */
 #define SIGNALS LISTENERS_MAX

@@ -5,8 +5,6 @@
 
 #include "mgmt/redis/resp/list.h"
 
-#define ALARM_MS 1000000ull
-
 struct alarm {
 	struct list link;
 	uint64_t due_ns;

@@ -3,20 +3,24 @@
 
 #include <stdio.h>
 
+#include "replication/core/time_units.h"
+
 #define COUNTER	    LAYOUT_OWN "messages"
 #define BATCH_BYTES (256u << 10)
 #define KEPT_MS	    5000
-#define SAFE_NS	    ((KEPT_MS - 100) * ALARM_MS) /* no key expires sooner, despite clock drift */
-#define SHARE	    16u
-#define BURST_NS    (KEPT_MS / 4 * ALARM_MS)
-#define BEHIND_MAX  1000000 /* more sequence numbers than a cluster can use in KEPT_MS */
-#define GAP_NS	    (250 * ALARM_MS)
-#define VERIFY_NS   (1000 * ALARM_MS) /* interval for checking that the watch does not lag */
-#define REOPEN_NS   (1000 * ALARM_MS)
+/* No key expires sooner, despite clock drift. */
+#define SAFE_NS ((KEPT_MS - 100) * NSEC_PER_MSEC)
+
+#define SHARE	   16u
+#define BURST_NS   (KEPT_MS / 4 * NSEC_PER_MSEC)
+#define BEHIND_MAX 1000000 /* more sequence numbers than a cluster can use in KEPT_MS */
+#define GAP_NS	   (250 * NSEC_PER_MSEC)
+#define VERIFY_NS  NSEC_PER_SEC /* interval for checking that the watch does not lag */
+#define REOPEN_NS  NSEC_PER_SEC
 /* Without a working watch: */
-#define ACTIVE_NS (1000 * ALARM_MS) /* poll frequently for this long after a message */
-#define OFTEN_NS  ALARM_MS
-#define SELDOM_NS (10 * ALARM_MS)
+#define ACTIVE_NS NSEC_PER_SEC /* poll frequently for this long after a message */
+#define OFTEN_NS  NSEC_PER_MSEC
+#define SELDOM_NS (10 * NSEC_PER_MSEC)
 
 static uint64_t now_ns(const struct bus *b)
 {
@@ -147,7 +151,7 @@ static void throttle(struct bus *b, size_t bytes)
 
 	b->send.throttle_ns =
 		max_u64(b->send.throttle_ns, now_ns(b) - min_u64(now_ns(b), BURST_NS)) +
-		bytes * KEPT_MS * ALARM_MS / share;
+		bytes * KEPT_MS * NSEC_PER_MSEC / share;
 }
 
 static void send_batch(struct bus *b)

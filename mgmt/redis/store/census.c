@@ -3,6 +3,8 @@
 
 #include <stdio.h>
 
+#include "replication/core/time_units.h"
+
 #define INDEX	   CENSUS_PAGES
 #define HEAD_BYTES 5u
 #define SHARE	   16u /* a gateway's pages take at most this fraction of the store */
@@ -105,7 +107,7 @@ static void index_written(struct job *j, enum outcome outcome)
 	end_job(&c->write, outcome);
 	c->is_failing = c->write.outcome != OUTCOME_OK;
 	if ((k->value.bytes > 0 || c->is_failing) && list_is_empty(&c->renewal.link))
-		alarm_set(c->queues->alarms, &c->renewal, RENEW_MS * ALARM_MS);
+		alarm_set(c->queues->alarms, &c->renewal, RENEW_MS * NSEC_PER_MSEC);
 	if (c->is_failing)
 		list_join(&c->write.taken, &c->write.waiting);
 	bus_complete(&c->write.taken, c->write.outcome);
@@ -144,7 +146,8 @@ static size_t add_thread_run(struct job *j, struct item *item)
 	uint8_t value[sizeof(threads)];
 
 	store_u64(value, threads | own);
-	if (!(threads & own) || item_left_ms(item, c->queues->alarms->unix_us / 1000) < PAGE_MS / 2)
+	if (!(threads & own) ||
+	    item_left_ms(item, c->queues->alarms->unix_us / USEC_PER_MSEC) < PAGE_MS / 2)
 		item_copy(item, ITEM_STRING, (struct text) { value, sizeof(value) },
 			  item_in(PAGE_MS));
 	return 0;

@@ -2,6 +2,7 @@
 #include "mgmt/redis/store/executor.h"
 
 #include "mgmt/redis/store/txn_item.h"
+#include "replication/core/time_units.h"
 
 /* A transaction may read this much at first. If that is too little, it retries with more. */
 #define READ_BYTES     (128u << 10)
@@ -11,8 +12,8 @@
 
 #define LOAD_MAX     ((size_t)BACKEND_TXNS_MAX / 2 * READ_BYTES)
 #define WRITE_WEIGHT 8u /* load per byte written; more large writes would only time out */
-#define OLD_NS	     (1000 * ALARM_MS)
-#define PAUSE_NS     (20 * ALARM_MS)
+#define OLD_NS	     NSEC_PER_SEC
+#define PAUSE_NS     (20 * NSEC_PER_MSEC)
 
 #define LOAD_PER_TIMEOUT   (4u << 20) /* a transaction gets one more timeout for this much load */
 #define CONTENDED_TIMEOUTS 4u	      /* and this many more if it has to wait for a lock */
@@ -213,7 +214,7 @@ static bool may_follow(const struct task *t)
 
 		if (t->needs_version && item->changes > 0)
 			return false;
-		if (item_seems_expired(item, t->executor->queues->alarms->unix_us / 1000))
+		if (item_seems_expired(item, t->executor->queues->alarms->unix_us / USEC_PER_MSEC))
 			return false;
 	}
 	return true;

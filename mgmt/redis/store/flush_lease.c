@@ -1,8 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "mgmt/redis/store/flush_lease.h"
 
+#include "replication/core/time_units.h"
+
 #define TTL_MS	 5000 /* outlasts a failover */
-#define RENEW_NS (500 * ALARM_MS)
+#define RENEW_NS (500 * NSEC_PER_MSEC)
 
 static void start_update(struct alarm *t);
 

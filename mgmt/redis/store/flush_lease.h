@@ -5,9 +5,11 @@
 
 #include "mgmt/redis/store/queue.h"
 #include "replication/core/flush_marker.h"
+#include "replication/core/time_units.h"
 
-#define FLUSH_CACHE_NS (200 * ALARM_MS) /* for which a gateway relies on a read of the marker */
-#define FLUSH_POLL_NS  (20 * ALARM_MS)	/* between reads while it waits for a flush */
+/* How long a gateway relies on a read of the marker. */
+#define FLUSH_CACHE_NS (200 * NSEC_PER_MSEC)
+#define FLUSH_POLL_NS  (20 * NSEC_PER_MSEC) /* between reads while it waits for a flush */
 
 struct flush_lease {
 	/* Set these, and zero the rest. The marker needs its rules and a random, nonzero owner. */

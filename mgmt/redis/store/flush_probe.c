@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "mgmt/redis/store/flush_probe.h"
 
+#include "replication/core/time_units.h"
+
 static void answered(struct backend_waiter *w, const struct cairn_result *r);
 
 static void request(struct probe_lane *l, uint32_t node, struct op_ts cursor)
@@ -55,7 +57,7 @@ static void retry(struct probe_lane *l)
 	struct alarms *alarms = l->probe->queues->alarms;
 
 	if (alarms->now_ns < l->probe->end_ns && l->probe->outcome == OUTCOME_OK)
-		alarm_set(alarms, &l->pause, ALARM_MS);
+		alarm_set(alarms, &l->pause, NSEC_PER_MSEC);
 	else
 		end_lane(l, OUTCOME_BUSY);
 }

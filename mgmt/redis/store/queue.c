@@ -2,14 +2,16 @@
 #include "mgmt/redis/store/queue.h"
 
 #include "mgmt/redis/store/txn_item.h"
+#include "replication/core/time_units.h"
 
-#define LARGE_BYTES_MAX (8u << 20)	 /* large values in flight; more would only time out */
-#define CONFLICTS_MAX	2u		 /* lost races after which a batch runs in a transaction */
-#define SMALL_READS_MIN 1024u		 /* see needs_buffer() */
-#define CONTENDED_NS	(100 * ALARM_MS) /* the key's next batches then do so too, for this long */
-#define READ_GROWTH	4u		 /* of the buffer, if a value exceeds the read limit */
-#define PAUSE_NS	(20 * ALARM_MS)
-#define MS_MAX		((int64_t)(CAIRN_TIME_MAX / ALARM_MS))
+#define LARGE_BYTES_MAX (8u << 20) /* large values in flight; more would only time out */
+#define CONFLICTS_MAX	2u	   /* lost races after which a batch runs in a transaction */
+#define SMALL_READS_MIN 1024u	   /* see needs_buffer() */
+/* After CONFLICTS_MAX lost races, the key's next batches run in transactions for this long. */
+#define CONTENDED_NS (100 * NSEC_PER_MSEC)
+#define READ_GROWTH  4u /* of the buffer, if a value exceeds the read limit */
+#define PAUSE_NS     (20 * NSEC_PER_MSEC)
+#define MS_MAX	     ((int64_t)(CAIRN_TIME_MAX / NSEC_PER_MSEC))
 
 /* A batch that runs in a transaction. */
 struct queue_txn {
@@ -410,7 +412,7 @@ static void read_done(struct backend_waiter *w, const struct cairn_result *resul
 		item.known = result->kind == CAIRN_GET ? ITEM_VALUE : ITEM_EXPIRY;
 		item.exists = item.existed = true;
 		item.version = result->version;
-		item.left_ms = result->number / (int64_t)ALARM_MS;
+		item.left_ms = result->number / (int64_t)NSEC_PER_MSEC;
 		if (item.known == ITEM_VALUE)
 			layout_decode(&item, (struct text) { buf ? buf : result->value,
 							     result->value_bytes });
@@ -524,7 +526,7 @@ static struct cairn_op edit_for(const struct item *i)
 			  : i->new_value ? CAIRN_CHANGE_PUT
 					 : CAIRN_CHANGE_NONE,
 		.expiry = i->deadline.expiry,
-		.time_ns = (uint64_t)min_i64(i->deadline.ms, MS_MAX) * ALARM_MS,
+		.time_ns = (uint64_t)min_i64(i->deadline.ms, MS_MAX) * NSEC_PER_MSEC,
 	};
 
 	if (i->relied != ITEM_NOTHING)

@@ -7,8 +7,9 @@
 #define CAIRN_MGMT_REDIS_STORE_REFUSAL_H
 
 #include "mgmt/redis/store/queue.h"
+#include "replication/core/time_units.h"
 
-#define REFUSAL_NS (400 * ALARM_MS)
+#define REFUSAL_NS (400 * NSEC_PER_MSEC)
 
 /* The attempts to replace one version of one key. Initially zero. */
 struct refusal {

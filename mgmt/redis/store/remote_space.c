@@ -2,11 +2,14 @@
 #include "mgmt/redis/store/remote_space.h"
 
 #include "dataplane/telemetry/client_space.h"
+#include "replication/core/time_units.h"
 
-#define INTERVAL_NS (5 * ALARM_MS)
-#define RETRY_NS    (100 * ALARM_MS)
-#define OLD_NODE_NS (10000 * ALARM_MS) /* a node before 0.5.0 walks its store for each request */
-#define VALID_NS    (5000 * ALARM_MS)
+#define INTERVAL_NS (5 * NSEC_PER_MSEC)
+#define RETRY_NS    (100 * NSEC_PER_MSEC)
+/* A node before 0.5.0 walks its store for each request. */
+#define OLD_NODE_NS (10000 * NSEC_PER_MSEC)
+
+#define VALID_NS (5 * NSEC_PER_SEC)
 
 static void end(struct remote_space *s, uint64_t pause_ns)
 {

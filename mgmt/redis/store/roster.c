@@ -1,11 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "mgmt/redis/store/roster.h"
 
+#include "replication/core/time_units.h"
+
 #define ROSTER_KEY   LAYOUT_OWN "sentinels"
 #define ROSTER_BYTES (CENSUS_GATEWAYS * sizeof(uint32_t))
-#define BEAT_NS	     (500 * ALARM_MS)
+#define BEAT_NS	     (500 * NSEC_PER_MSEC)
 #define MISSES_MAX   3u
-#define LINGER_NS    (30000 * ALARM_MS)
+#define LINGER_NS    (30 * NSEC_PER_SEC)
 
 static size_t beat_run(struct job *j, struct item *item)
 {

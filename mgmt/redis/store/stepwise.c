@@ -5,8 +5,9 @@
 
 #include "mgmt/redis/store/executor.h"
 #include "replication/core/expiry/lease_record.h"
+#include "replication/core/time_units.h"
 
-#define PAUSE_NS (4 * ALARM_MS) /* maximum random backoff after a conflict */
+#define PAUSE_NS (4 * NSEC_PER_MSEC) /* maximum random backoff after a conflict */
 
 struct slot {
 	struct job job;
@@ -36,7 +37,7 @@ struct stepwise {
 
 static int64_t now_ms(const struct stepwise *s)
 {
-	return s->queues->alarms->unix_us / 1000;
+	return s->queues->alarms->unix_us / USEC_PER_MSEC;
 }
 
 static void add(struct slot *slot, size_t (*run)(struct job *, struct item *),

@@ -3,6 +3,7 @@
 
 #include "mgmt/redis/store/alarm.h"
 #include "mgmt/redis/store/layout.h"
+#include "replication/core/time_units.h"
 
 /* With a TTL, the value of such a key may have to be padded (layout_encode). */
 static bool may_need_padding(struct text name)
@@ -57,7 +58,7 @@ bool txn_item_store(const struct item *item, struct txn_key *k, struct buffer *v
 							: TXN_TOUCH;
 	k->was_put = item->new_value;
 	k->write.timing = (uint8_t)item->deadline.expiry;
-	k->write.ms = min_u64((uint64_t)item->deadline.ms, CAIRN_TIME_MAX / ALARM_MS);
+	k->write.ms = min_u64((uint64_t)item->deadline.ms, CAIRN_TIME_MAX / NSEC_PER_MSEC);
 	if (k->write.change != TXN_PUT)
 		return true;
 	if (k->write.timing == EDIT_KEEP && item->left_ms == 0)

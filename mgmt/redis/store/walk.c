@@ -1,11 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "mgmt/redis/store/walk.h"
 
+#include "replication/core/time_units.h"
+
 #define SHARD_AT       32u
 #define NODE_AT	       38u
 #define INCARNATION_AT 41u
 #define KEYS_MIN       65536u /* that a walk may take from the index */
-#define PAUSE_NS       (20 * ALARM_MS)
+#define PAUSE_NS       (20 * NSEC_PER_MSEC)
 
 _Static_assert(SHARDS_MAX <= 1u << (NODE_AT - SHARD_AT), "room in a cursor");
 _Static_assert(NODES_MAX < 1u << (INCARNATION_AT - NODE_AT), "room in a cursor");

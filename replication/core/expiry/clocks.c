@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "replication/core/expiry/clocks.h"
 
-#define MS	    1000000ull
+#include "replication/core/time_units.h"
+
 #define PPM	    1000000ull
 #define LINEAGE_MAX 64u /* older generations are assumed to be in the lineage */
 #define SLACK_MS    100 /* an older clock that leads its successor by less is not worth a slot */
@@ -19,7 +20,7 @@ static uint64_t reading_ns(const struct clocks *c, uint8_t node, const struct st
 			       : min_u64(2 * c->drift_ppm, PPM);
 
 	passed -= passed / PPM * ppm + (passed % PPM * ppm + PPM - 1) / PPM;
-	return min_u64(s->ns + passed, DEADLINE_MS_MAX * MS);
+	return min_u64(s->ns + passed, DEADLINE_MS_MAX * NSEC_PER_MSEC);
 }
 
 static void advance(struct clocks *c, uint64_t now_ns)
@@ -36,7 +37,7 @@ static bool supersedes(const struct steady_clock *newer, const struct steady_clo
 	uint32_t back = newer->generation - older->generation;
 
 	return (back >= LINEAGE_MAX || (older->lineage << back & ~newer->lineage) == 0) &&
-	       newer->ns + SLACK_MS * MS >= older->ns;
+	       newer->ns + SLACK_MS * NSEC_PER_MSEC >= older->ns;
 }
 
 /* Store the newest of the `count` sorted clocks, omitting those that are superseded. */
@@ -70,7 +71,7 @@ static void learn(struct clocks *c, uint8_t node, const struct steady_clock *bou
 		memmove(s + 1, s, (size_t)(all + CLOCKS_PER_NODE - s) * sizeof(*s));
 		*s = *bound;
 	}
-	c->revision += bound->ns > s->ns + CLOCKS_JUMP_MS * MS;
+	c->revision += bound->ns > s->ns + CLOCKS_JUMP_MS * NSEC_PER_MSEC;
 	s->ns = max_u64(s->ns, bound->ns);
 	s->lineage |= bound->lineage;
 	s->first_ms = min_u64(s->first_ms, bound->first_ms);
@@ -87,7 +88,7 @@ static void begin_generation(struct clocks *c)
 			      ? s->lineage << (generation - s->generation)
 			      : 0) |
 		     1;
-	s->first_ms = s->ns / MS + 1;
+	s->first_ms = s->ns / NSEC_PER_MSEC + 1;
 	s->generation = c->generation = generation;
 	c->revision++;
 }
@@ -99,8 +100,9 @@ struct deadline clocks_begin(struct clocks *c, uint64_t ms, uint64_t now_ns)
 	advance(c, now_ns);
 	if (c->generation == 0 || s->generation != c->generation)
 		begin_generation(c);
-	return (struct deadline) { .due_ms = min_u64(s->ns / MS + 1 + ms, DEADLINE_MS_MAX),
-				   .began_ms = s->ns / MS,
+	return (struct deadline) { .due_ms =
+					   min_u64(s->ns / NSEC_PER_MSEC + 1 + ms, DEADLINE_MS_MAX),
+				   .began_ms = s->ns / NSEC_PER_MSEC,
 				   .clock = writer_make(c->node, c->generation) };
 }
 
@@ -115,7 +117,7 @@ int64_t clocks_left_ms(struct clocks *c, const struct deadline *d, uint64_t now_
 
 	for (uint32_t i = 0; i < CLOCKS_PER_NODE && s[i].generation >= max_u32(generation, 1);
 	     i++) {
-		int64_t now_ms = (int64_t)(reading_ns(c, node, &s[i], now_ns) / MS);
+		int64_t now_ms = (int64_t)(reading_ns(c, node, &s[i], now_ns) / NSEC_PER_MSEC);
 		uint32_t back = s[i].generation - generation;
 		bool continued = back >= LINEAGE_MAX || (s[i].lineage >> back & 1);
 
@@ -130,7 +132,7 @@ int64_t clocks_left_ms(struct clocks *c, const struct deadline *d, uint64_t now_
 	if (c->base_ns == 0 || stored_ms < 0 || derived_ms > stored_ms + slack_ms) {
 		advance(c, now_ns);
 		learn(c, node,
-		      &(struct steady_clock) { generation, (uint64_t)derived_ms * MS, 1,
+		      &(struct steady_clock) { generation, (uint64_t)derived_ms * NSEC_PER_MSEC, 1,
 					       d->began_ms + 1 });
 	}
 	return (int64_t)d->due_ms - max_i64(stored_ms, derived_ms);
@@ -143,7 +145,7 @@ void clocks_bound(const struct clocks *c, uint64_t at_ns, struct clocks_bound *r
 		const struct steady_clock *s = c->steady[n];
 
 		for (uint32_t i = 0; i < CLOCKS_PER_NODE && s[i].generation != 0; i++) {
-			uint64_t ms = reading_ns(c, n, &s[i], at_ns) / MS;
+			uint64_t ms = reading_ns(c, n, &s[i], at_ns) / NSEC_PER_MSEC;
 
 			ret->steady[n][i] =
 				(struct steady_bound) { s[i].generation, ms,
@@ -179,7 +181,8 @@ static void read_walls(const struct clocks *c, uint8_t nodes, uint64_t own_ms, u
 		if (n == c->node)
 			ms[n] = own_ms;
 		else if ((c->reported >> n & 1) && now_ns - c->reported_ns[n] < within_ns)
-			ms[n] = (uint64_t)max_i64((int64_t)(now_ns / MS) + c->wall_offset_ms[n], 1);
+			ms[n] = (uint64_t)max_i64(
+				(int64_t)(now_ns / NSEC_PER_MSEC) + c->wall_offset_ms[n], 1);
 	}
 }
 
@@ -241,7 +244,7 @@ static bool is_well_formed(const uint8_t *in, uint32_t bytes)
 		return false;
 	for (uint32_t at = CLOCKS_HEAD_BYTES; at < bytes; at += CLOCKS_ONE_BYTES)
 		if (writer_node(load_u32(in + at)) >= NODES_MAX ||
-		    load_u64(in + at + 4) > DEADLINE_MS_MAX * MS ||
+		    load_u64(in + at + 4) > DEADLINE_MS_MAX * NSEC_PER_MSEC ||
 		    load_u64(in + at + 20) > DEADLINE_MS_MAX + 1)
 			return false;
 	return true;
@@ -260,6 +263,6 @@ bool clocks_merge(struct clocks *c, uint8_t from, const uint8_t *in, uint32_t by
 					       load_u64(in + at + 20) });
 	c->reported |= (uint8_t)(1u << from);
 	c->reported_ns[from] = now_ns;
-	c->wall_offset_ms[from] = (int64_t)load_u64(in) - (int64_t)(now_ns / MS) - 1;
+	c->wall_offset_ms[from] = (int64_t)load_u64(in) - (int64_t)(now_ns / NSEC_PER_MSEC) - 1;
 	return true;
 }

@@ -2,8 +2,8 @@
 /* Expiry logic shared by both engines: the wall-clock quorum and clock gossip. */
 #include "replication/core/expiry/lease_record.h"
 #include "replication/core/replica_common.h"
+#include "replication/core/time_units.h"
 
-#define MS		1000000u
 #define WALL_ROUNDED_MS 2   /* maximum rounding lag of own_wall_ms() */
 #define WALL_AGREES_MS	100 /* a clock further ahead of the majority is considered wrong */
 
@@ -15,7 +15,7 @@ static uint8_t present(const struct replica *r)
 
 static uint64_t own_wall_ms(const struct replica *r, uint64_t now_ns)
 {
-	int64_t ms = (int64_t)(now_ns / MS) + r->limits.wall_offset_ms;
+	int64_t ms = (int64_t)(now_ns / NSEC_PER_MSEC) + r->limits.wall_offset_ms;
 
 	return r->limits.has_wall ? min_u64((uint64_t)max_i64(ms, 1), DEADLINE_MS_MAX) : 0;
 }

@@ -1,10 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Tracks gaps in the session table: evicted clients, and updates received without a request ID. */
 #include "replication/core/session/session.h"
+#include "replication/core/time_units.h"
 
 /* Margin on reported durations: a client's clock may be slewed by 10%, and threads may stall. */
 #define MARGIN_SHARE 8u
-#define MARGIN_NS    1000000ull
+#define MARGIN_NS    NSEC_PER_MSEC
 
 uint64_t session_remembers_ns(const struct session_table *t, uint64_t now_ns)
 {

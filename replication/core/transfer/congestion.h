@@ -8,9 +8,10 @@
 #define CAIRN_REPLICATION_CORE_TRANSFER_CONGESTION_H
 
 #include "replication/core/base.h"
+#include "replication/core/time_units.h"
 
 /* The default target. A node with a short failure detection time uses less. */
-#define CONGESTION_QUEUE_NS 20000000ull
+#define CONGESTION_QUEUE_NS (20 * NSEC_PER_MSEC)
 
 struct congestion {
 	uint64_t base_ns;   /* the round-trip time without a queue; 0 before the first sample */
@@ -52,7 +53,7 @@ struct congestion_path {
 /* Returns the shortest retransmission timeout that suits the path. */
 static inline uint64_t congestion_timeout_ns(struct congestion_path path)
 {
-	return 2 * 1000000ull * path.rtt_ms;
+	return 2 * NSEC_PER_MSEC * path.rtt_ms;
 }
 
 /* Returns the smallest window and the longest round trip of the paths in the bitmap. */

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "replication/core/transfer/pieces.h"
 
+#include "replication/core/time_units.h"
+
 #define PIECES_WINDOW_MIN 4u
 #define PIECES_GROWTH	  13u	/* per prompt fragment: one round trip can open the whole window */
 #define PIECES_PROMPT_US  2500u /* times the growth, this bounds the queue after an overshoot */
@@ -32,7 +34,7 @@ void pieces_adapt(struct pieces *p, uint64_t queue_ns, uint32_t window_max)
 {
 	if (queue_ns == 0)
 		return;
-	p->queue_us = (uint32_t)(queue_ns / 1000 + 1);
+	p->queue_us = (uint32_t)(queue_ns / NSEC_PER_USEC + 1);
 	p->window_max = max_u32(window_max, PIECES_WINDOW_MIN);
 	p->window = min_u32(p->window, p->window_max);
 }
@@ -60,8 +62,8 @@ static void adapt_window(struct pieces *p, uint32_t rtt_us)
 		p->window -= p->window > PIECES_WINDOW_MIN;
 	else if (queued_us < p->queue_us / 4)
 		p->window++;
-	p->window =
-		min_u32(p->window, min_u32(p->window_max, pieces_window_for(p->base_us / 1000)));
+	p->window = min_u32(p->window,
+			    min_u32(p->window_max, pieces_window_for(p->base_us / USEC_PER_MSEC)));
 }
 
 /* ---- requests -------------------------------------------------------------------------------- */
@@ -142,7 +144,7 @@ uint64_t pieces_request(struct pieces *p, uint32_t *ret_first, uint64_t now_ns)
 		return 0;
 	while (wanted == 0 && (p->lost_count != 0 || p->next != p->count)) {
 		*ret_first = p->lost_count != 0 ? first_lost(p) : p->next;
-		wanted = ask_from(p, *ret_first, (uint32_t)(now_ns / 1000));
+		wanted = ask_from(p, *ret_first, (uint32_t)(now_ns / NSEC_PER_USEC));
 	}
 	return wanted;
 }
@@ -202,6 +204,6 @@ bool pieces_take(struct pieces *p, uint32_t offset, uint32_t bytes, uint64_t now
 		return true;
 	p->missing--;
 	p->is_probing = false;
-	arrived(p, piece, (uint32_t)(now_ns / 1000));
+	arrived(p, piece, (uint32_t)(now_ns / NSEC_PER_USEC));
 	return true;
 }

@@ -12,9 +12,10 @@
 #include "dataplane/client/core/lease/lease_expirer.c" /* NOLINT(bugprone-suspicious-include) */
 #include "dataplane/client/core/lease/lease_queue.h"
 #include "dataplane/client/core/txn/txn_priv.h"
+#include "replication/core/time_units.h"
 #include "tests/unit/txn/txn_rig.h"
 
-#define TTL_NS	  (300 * LEASE_MS)
+#define TTL_NS	  (300 * NSEC_PER_MSEC)
 #define STEPS_MAX 100000u
 
 #define RUN_UNTIL(condition)                            \
@@ -443,7 +444,7 @@ static void an_unknown_enqueue_is_fenced(void **state)
 
 /* ---- the expirer ----------------------------------------------------------------------------- */
 
-#define TICK_NS (10 * LEASE_MS)
+#define TICK_NS (10 * NSEC_PER_MSEC)
 #define DAY_NS	(864000 * TICK_NS)
 
 /* Makes the expirer active, but postpones its next probe indefinitely. */
@@ -469,7 +470,7 @@ static struct tracked *announce(struct lease_expirer *x, uint64_t id, uint64_t t
 
 	lease_record_key(key, LEASE_RECORD_LIST, id);
 	store_u64(list, id);
-	store_u64(list + 8, ttl_ns / LEASE_MS);
+	store_u64(list + 8, ttl_ns / NSEC_PER_MSEC);
 	assert_true(track(x, &(struct cairn_event) { .kind = CAIRN_EVENT_PUT,
 						     .key = { key, sizeof(key) },
 						     .value = { list, sizeof(list) } }));
@@ -544,7 +545,7 @@ static bool is_due_after(struct lease_expirer *x, uint64_t ticks)
 	const struct tracked l = { .ttl_ns = 30 * DAY_NS };
 
 	x->probed_ns = client->now_ns = x->outage_ns + ticks * TICK_NS;
-	return remaining_ns(x, &l, LEASE_METER_MS - 31 * DAY_NS / LEASE_MS) == 0;
+	return remaining_ns(x, &l, LEASE_METER_MS - 31 * DAY_NS / NSEC_PER_MSEC) == 0;
 }
 
 static void a_takeover_extends_a_long_lease_only_briefly(void **state)
@@ -569,7 +570,7 @@ static uint64_t probes_until_due(struct lease_expirer *x, struct tracked *l, uin
 	uint64_t renewed_ns = client->now_ns, count = 0;
 
 	for (; count < limit; count++) {
-		uint64_t age_ms = (client->now_ns - renewed_ns) / LEASE_MS;
+		uint64_t age_ms = (client->now_ns - renewed_ns) / NSEC_PER_MSEC;
 
 		note_timer(x, l, (struct op_ts) { .version = version });
 		if (remaining_ns(x, l, LEASE_METER_MS - age_ms) == 0)
@@ -642,7 +643,7 @@ static void abort_short_attempt(void)
 /* Afterwards, a transaction has time for only a few attempts. */
 static void shorten_timeout(void)
 {
-	rig->core[0]->config.timeout_ns = LEASE_MS / 2;
+	rig->core[0]->config.timeout_ns = NSEC_PER_MSEC / 2;
 }
 
 static void a_repeated_enqueue_keeps_its_lock_timeout(void **state)
@@ -667,7 +668,7 @@ static void a_repeated_check_keeps_its_lock_timeout(void **state)
 	delete_record(LEASE_RECORD_TIMER);
 	lease_record_key(key, LEASE_RECORD_LIST, s->id);
 	store_u64(list, s->id);
-	store_u64(list + 8, s->ttl_ns / LEASE_MS);
+	store_u64(list + 8, s->ttl_ns / NSEC_PER_MSEC);
 	stop_probes(x);
 	assert_true(track(x, &(struct cairn_event) { .kind = CAIRN_EVENT_PUT,
 						     .key = { key, sizeof(key) },
@@ -731,12 +732,12 @@ static void a_client_reaches_only_its_own_records(void **state)
 
 static void grant_once(struct lease_task *t)
 {
-	lease_grant(t, TTL_NS / LEASE_MS, lease_task_end);
+	lease_grant(t, TTL_NS / NSEC_PER_MSEC, lease_task_end);
 }
 
 static void renew_once(struct lease_task *t)
 {
-	t->deadline_ns = lease_now(t) + LEASE_MS;
+	t->deadline_ns = lease_now(t) + NSEC_PER_MSEC;
 	lease_renew(t, 1, lease_task_end);
 }
 
@@ -745,8 +746,8 @@ static uint8_t server_after_timeouts(lease_step *other)
 {
 	const struct client_core_config config = { .seed = 1,
 						   .cluster = 1,
-						   .retransmit_ns = LEASE_MS,
-						   .timeout_ns = 20 * LEASE_MS,
+						   .retransmit_ns = NSEC_PER_MSEC,
+						   .timeout_ns = 20 * NSEC_PER_MSEC,
 						   .ops_max = 16,
 						   .shard_count = 1,
 						   .server_count = 2 };
@@ -760,7 +761,7 @@ static uint8_t server_after_timeouts(lease_step *other)
 
 	assert_non_null(lease_task_create(c, sizeof(struct lease_task), grant_once));
 	assert_non_null(lease_task_create(c, sizeof(struct lease_task), other));
-	for (uint64_t now_ns = LEASE_MS; !LIST_EMPTY(&c->all); now_ns += LEASE_MS) {
+	for (uint64_t now_ns = NSEC_PER_MSEC; !LIST_EMPTY(&c->all); now_ns += NSEC_PER_MSEC) {
 		assert_true(now_ns < TTL_NS);
 		client_core_tick(core, now_ns);
 		lease_client_poll(c, now_ns);

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The requests that commands send to the store, and what their replies guarantee. */
 #include "mgmt/redis/gateway/admin/command_info.h"
+#include "replication/core/time_units.h"
 #include "tests/unit/redis/redis_fixture.h"
 
 /* Checks the number of the store's reads and updates, apart from the gateway's caches. */
@@ -165,7 +166,7 @@ static void test_an_acl_change_outlasts_a_failed_refresh(void **state)
 	rig->is_down = true;
 	rig_step(rig);
 	acl_refresh(g);
-	rig_run(rig, g->queues.timeout_ns / 2 / ALARM_MS);
+	rig_run(rig, g->queues.timeout_ns / 2 / NSEC_PER_MSEC);
 	rig_open(&admin, rig, 0, CONNECTION_OPERATOR);
 	assert_true(rig_send(&admin, text_of("acl setuser shop on\r\n")));
 	assert_int_equal(g->acl.failed_ns, 0);
@@ -206,7 +207,7 @@ static void test_replies_tell_what_was_done(void **state)
 	uint64_t began_ns = rig->now_ns;
 
 	talk(&a, "set k 2;set l 2", "-CLUSTERDOWN;-TRYAGAIN");
-	assert_in_range(rig->now_ns - began_ns, 500 * ALARM_MS, 900 * ALARM_MS);
+	assert_in_range(rig->now_ns - began_ns, 500 * NSEC_PER_MSEC, 900 * NSEC_PER_MSEC);
 	talk(&a, "multi;get k;set l 2;exec", "+OK;+QUEUED;+QUEUED;-CLUSTERDOWN");
 	/* The first step is done: "send it again" would do it twice. */
 	rig->updates_end = CAIRN_OK;
@@ -306,7 +307,7 @@ static uint64_t delivery_ms(void)
 	uint64_t published_ns = rig->now_ns;
 
 	hears(&b, "*3 $7 message $1 c $1 m");
-	return (rig->now_ns - published_ns) / ALARM_MS;
+	return (rig->now_ns - published_ns) / NSEC_PER_MSEC;
 }
 
 static void test_subscribers_poll_only_without_a_watch(void **state)
@@ -389,14 +390,14 @@ static void test_a_large_acl_does_not_wait_for_large_values(void **state)
 	for (uint32_t i = 0; i < 24; i++)
 		hears(&b, i < 12 ? "+OK" : ":1000000");
 	assert_true(rig_find(rig, text_of(".redis/users"))->value.bytes > BACKEND_SHORT_BYTES);
-	rig->backend[0].large_delay_ns = 500 * ALARM_MS;
+	rig->backend[0].large_delay_ns = 500 * NSEC_PER_MSEC;
 	rig_open(&far, rig, 0, CONNECTION_TRUSTED);
 	repeat(&far, "strlen k%u\n", 12);
 	rig_run(rig, 300);
 	uint64_t began_ns = rig->now_ns;
 
 	talk(&a, "get small", "$-1");
-	assert_in_range(rig->now_ns - began_ns, 0, 20 * ALARM_MS);
+	assert_in_range(rig->now_ns - began_ns, 0, 20 * NSEC_PER_MSEC);
 }
 
 /* Three gateways increment one field. If `change` is set, the first also runs it once. */
@@ -407,10 +408,10 @@ static void compete_for_a_hash(const char *change)
 	struct text reply;
 
 	rig_open(&far, rig, 2, CONNECTION_TRUSTED);
-	rig->backend[2].delay_ns = 5 * ALARM_MS;
+	rig->backend[2].delay_ns = 5 * NSEC_PER_MSEC;
 	for (uint32_t i = 0; i < 3; i++)
 		say(clients[i], "hincrby h n 1");
-	for (; rig->now_ns < 4000 * ALARM_MS; rig_step(rig)) {
+	for (; rig->now_ns < 4000 * NSEC_PER_MSEC; rig_step(rig)) {
 		for (uint32_t i = 0; i < 3; i++) {
 			rig_listen(clients[i]);
 			if (!rig_reply(clients[i], &reply))
@@ -448,7 +449,7 @@ static void test_a_distant_gateway_gets_its_turn_on_a_growing_value(void **state
 static void test_waiting_for_other_gateways_extends_the_timeout(void **state)
 {
 	(void)state;
-	rig->lock_wait_ns = 950 * ALARM_MS;
+	rig->lock_wait_ns = 950 * NSEC_PER_MSEC;
 	compete_for_a_hash(NULL);
 	assert_int_equal(rig->lock_wait_ns, 0);
 }
@@ -465,7 +466,7 @@ static void lose_a_race_in(uint64_t ms, uint32_t commits)
 	say(&far, "hincrby h n 1");
 	for (uint64_t before = *reads; *reads == before;)
 		rig_step(rig);
-	rig->backend[2].delay_ns = ms * ALARM_MS;
+	rig->backend[2].delay_ns = ms * NSEC_PER_MSEC;
 	rig_run(rig, 20);
 	rig->backend[2].delay_ns = 0;
 	talk(&a, "hincrby h n 1", ":1");

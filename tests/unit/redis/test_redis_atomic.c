@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* test_redis_atomic.c: multi-key commands, their division into chunks, and pipeline order. */
+#include "replication/core/time_units.h"
 #include "tests/unit/redis/redis_talk.h"
 
 #define QUEUED_2   "+OK;+QUEUED;+QUEUED;"
@@ -180,7 +181,7 @@ static void test_unlock_follows_the_write(void **state)
 {
 	(void)state;
 	talk(&a, "set lock 1", "+OK");
-	rig->backend[0].large_delay_ns = 50 * ALARM_MS;
+	rig->backend[0].large_delay_ns = 50 * NSEC_PER_MSEC;
 	say(&a, "set value @100000;del lock");
 	rig_run(rig, 25);
 	talk(&b, "exists lock;exists value", ":1;:0");
@@ -239,7 +240,7 @@ static void test_a_locked_key_fails_only_its_own_commands(void **state)
 	uint64_t began_ns = rig->now_ns;
 
 	talk(&neighbour, "set config 1", "+OK");
-	assert_in_range(rig->now_ns - began_ns, 0, 150 * ALARM_MS);
+	assert_in_range(rig->now_ns - began_ns, 0, 150 * NSEC_PER_MSEC);
 	hears(&a, "-TRYAGAIN");
 	say(&a, "mset x 1 y 1");
 	talk(&neighbour, "mset y 2 z 2", "+OK");
@@ -285,7 +286,7 @@ static void test_a_busy_connection_recovers_from_a_timeout(void **state)
 {
 	(void)state;
 	talk(&a, "set large @100000", "+OK");
-	rig->backend[0].large_delay_ns = 50 * ALARM_MS;
+	rig->backend[0].large_delay_ns = 50 * NSEC_PER_MSEC;
 	rig->updates_end = CAIRN_UNKNOWN;
 	talk(&a, "set k 1;ping;get large", "-UNKNOWN;+PONG");
 	rig->updates_end = CAIRN_OK;
@@ -419,7 +420,7 @@ static void test_watch_of_a_key_that_is_being_created(void **state)
 
 	(void)state;
 	rig_open(&slow, rig, 0, CONNECTION_OPERATOR);
-	rig->lock_wait_ns = 50 * ALARM_MS;
+	rig->lock_wait_ns = 50 * NSEC_PER_MSEC;
 	say(&slow, "msetnx draft 1 other 1");
 	rig_run(rig, 5);
 	say(&neighbour, "rename draft job");

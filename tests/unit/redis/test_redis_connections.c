@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The limits and the end of connections, and gateways with several threads. */
+#include "replication/core/time_units.h"
 #include "tests/unit/redis/redis_fixture.h"
 
 static void test_unread_output_is_bounded(void **state)
@@ -107,7 +108,7 @@ static void test_a_stop_finishes_exec_and_serves_others_meanwhile(void **state)
 {
 	(void)state;
 	rig_open(&far, rig, 0, CONNECTION_TRUSTED);
-	rig->backend[0].delay_ns = 50 * ALARM_MS;
+	rig->backend[0].delay_ns = 50 * NSEC_PER_MSEC;
 	talk(&a, "multi", "+OK");
 	repeat(&a, "set k%u v\n", 100);
 	say(&a, "exec;incr n");
@@ -199,8 +200,8 @@ static void test_both_stages_of_a_stop_end_within_a_minute(void **state)
 	drain_gateway(g);
 	repeat(&far, "get k\n", 100);
 	while (!drain_is_complete(g)) {
-		assert_true(rig->now_ns - g->drain.began_ns < 55000 * ALARM_MS);
-		rig->now_ns += 10 * ALARM_MS;
+		assert_true(rig->now_ns - g->drain.began_ns < 55000 * NSEC_PER_MSEC);
+		rig->now_ns += 10 * NSEC_PER_MSEC;
 		rig_step(rig);
 		rig_read(&a, 1);
 		rig_read(&far, 1);
@@ -233,7 +234,7 @@ static void test_threads_appear_as_one_server(void **state)
 	rig->gateway[0].settings.connections_max = 2;
 	assert_null(group_admit(&rig->gateway[0], 0));
 	for (uint32_t i = 0; i < 15000; i++) { /* longer than any TTL of the census */
-		rig->now_ns += 10 * ALARM_MS;
+		rig->now_ns += 10 * NSEC_PER_MSEC;
 		rig_step(rig);
 	}
 	talk(&a, "publish c m", ":1");

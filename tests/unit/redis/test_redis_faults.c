@@ -15,6 +15,7 @@
 
 #include <cmocka.h>
 
+#include "replication/core/time_units.h"
 #include "tests/unit/redis/redis_rig.h"
 
 #define CLIENTS	     12u
@@ -22,7 +23,7 @@
 #define WRITES_MAX   12u /* per session */
 #define LOGS	     4u
 #define MEMORY_BYTES (256u << 10)
-#define PROGRESS_NS  (15000 * ALARM_MS)
+#define PROGRESS_NS  (15000 * NSEC_PER_MSEC)
 
 enum style { PROMPT, SUBSCRIBER, LEAVES, SLOW, WRITES_FIRST, NEVER_READS, STYLES };
 enum result { UNANSWERED, DONE, REFUSED, UNKNOWN, RESULTS };
@@ -137,7 +138,7 @@ static void step_session(struct session *s)
 
 	s->saw_fault |= rig->now_ns < calm_ns;
 	if ((s->style == LEAVES && below(20) == 0) ||
-	    (s->style == NEVER_READS && rig->now_ns - s->progress_ns > 1000 * ALARM_MS))
+	    (s->style == NEVER_READS && rig->now_ns - s->progress_ns > 1000 * NSEC_PER_MSEC))
 		connection_discard_output(c);
 	if (connection_wants_input(c) &&
 	    (rest.bytes > 0 || c->output_closed || s->replies == s->commands)) {
@@ -181,8 +182,8 @@ static void inject_faults(void)
 	rig->is_full = kind == 0;
 	rig->unknown_percent = kind == 1 ? 10 : 0;
 	rig->backend[below(RIG_GATEWAYS)].is_cut_off = kind == 2;
-	fault_end_ns = rig->now_ns + (kind == 2 ? 2000 + below(2000) : below(500)) * ALARM_MS;
-	calm_ns = fault_end_ns + 1000 * ALARM_MS;
+	fault_end_ns = rig->now_ns + (kind == 2 ? 2000 + below(2000) : below(500)) * NSEC_PER_MSEC;
+	calm_ns = fault_end_ns + 1000 * NSEC_PER_MSEC;
 }
 
 static void check_gateway(uint32_t number)
@@ -250,7 +251,7 @@ static void set_up(void)
 		s->query_bytes = 64u << 10;
 		s->output_bytes = 128u << 10;
 		s->memory_bytes = MEMORY_BYTES;
-		rig->backend[g].delay_ns = below(2) * ALARM_MS;
+		rig->backend[g].delay_ns = below(2) * NSEC_PER_MSEC;
 		rig_restart(rig, g);
 	}
 	rig_open(&c, rig, 0, CONNECTION_TRUSTED);

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* SCAN, DBSIZE, FLUSHDB and FLUSHALL. */
+#include "replication/core/time_units.h"
 #include "tests/unit/redis/redis_fixture.h"
 
 static void test_a_scan_outlives_its_node(void **state)
@@ -76,7 +77,7 @@ static void begin_slow_flush(void)
 {
 	say(&a, "flushdb async");
 	await_first_delete();
-	rig->backend[0].delay_ns = 5 * ALARM_MS;
+	rig->backend[0].delay_ns = 5 * NSEC_PER_MSEC;
 }
 
 static struct rig_key *marker(void)
@@ -99,7 +100,7 @@ static void test_a_flush_on_a_slow_disk_gives_notice(void **state)
 {
 	(void)state;
 	talk(&a, "set k 1", "+OK");
-	rig->backend[0].delay_ns = 250 * ALARM_MS;
+	rig->backend[0].delay_ns = 250 * NSEC_PER_MSEC;
 	say(&a, "flushdb");
 	for (uint32_t i = 0; !marker(); i++) {
 		assert_true(i < 100000);
@@ -196,7 +197,7 @@ static void test_a_flush_keeps_the_permissions_that_it_started_with(void **state
 	fill();
 	talk(&a, "acl setuser u on nopass ~* +@all;auth u x", "+OK;+OK");
 	begin_slow_flush();
-	rig->backend[0].delay_ns = 100 * ALARM_MS;
+	rig->backend[0].delay_ns = 100 * NSEC_PER_MSEC;
 	talk(&b, "acl setuser u resetkeys ~a*", "+OK");
 	rig_run(rig, 3000);
 	rig->backend[0].delay_ns = 0;
@@ -323,7 +324,7 @@ static void test_a_long_flush_renews_its_marker(void **state)
 	(void)state;
 	fill();
 	begin_slow_flush();
-	rig->backend[0].delay_ns = 100 * ALARM_MS;
+	rig->backend[0].delay_ns = 100 * NSEC_PER_MSEC;
 	rig_run(rig, 7000);
 	assert_non_null(marker());
 	rig->backend[0].delay_ns = 0;

@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <time.h>
 
+#include "replication/core/time_units.h"
 #include "tests/unit/redis/redis_talk.h"
 
 #define SEVEN	 "return(7)"
@@ -58,7 +59,7 @@ static void test_an_acknowledged_message_arrives(void **state)
 	uint32_t unknown = 0;
 
 	(void)state;
-	rig->gateway[0].queues.timeout_ns = 20000 * ALARM_MS;
+	rig->gateway[0].queues.timeout_ns = 20000 * NSEC_PER_MSEC;
 	talk(&b, "subscribe news", "*3");
 	for (uint32_t steps = 0; steps < 20 && unknown < 2; steps++) {
 		talk(&a, "publish news before", ":1");
@@ -66,7 +67,7 @@ static void test_an_acknowledged_message_arrives(void **state)
 		say(&a, "publish news late");
 		for (uint32_t i = 0; i < steps; i++)
 			rig_step(rig);
-		rig->backend[0].delay_ns = 6500 * ALARM_MS;
+		rig->backend[0].delay_ns = 6500 * NSEC_PER_MSEC;
 		rig_run(rig, 20);
 		rig->backend[0].delay_ns = 0;
 		struct text reply = rig_await(&a);
@@ -84,7 +85,7 @@ static void test_messages_precede_the_unsubscription(void **state)
 	talk(&b, "subscribe news", "*3");
 	rig->backend[1].delays_watch = true;
 	rig_run(rig, 50);
-	rig->backend[1].delay_ns = 20 * ALARM_MS;
+	rig->backend[1].delay_ns = 20 * NSEC_PER_MSEC;
 	talk(&a, "publish news last", ":1");
 	talk(&b, "unsubscribe", "*3 $7 message $4 news $4 last;*3 $11 unsubscribe");
 	talk(&b, "subscribe x y", "*3;*3");
@@ -142,7 +143,7 @@ static void test_a_channel_is_revoked_while_subscribe_waits(void **state)
 	(void)state;
 	talk(&a, "acl setuser u on >p &news +@all", "+OK");
 	talk(&b, "auth u p", "+OK");
-	rig->backend[1].delay_ns = 600 * ALARM_MS;
+	rig->backend[1].delay_ns = 600 * NSEC_PER_MSEC;
 	say(&b, "subscribe news");
 	rig_run(rig, 1);
 	rig->backend[1].delay_ns = 0;
@@ -190,7 +191,7 @@ static void hears_switch(struct rig_client *client, uint32_t gateway)
 		 "*3 $7 message " SWITCHED "$36 mymaster 10.0.0.%u ",
 		 gateway, gateway, gateway);
 	hears(client, wanted);
-	assert_in_range(rig->now_ns - began_ns, 0, 2100 * ALARM_MS);
+	assert_in_range(rig->now_ns - began_ns, 0, 2100 * NSEC_PER_MSEC);
 }
 
 static void test_jedis_follows_two_failures(void **state)
@@ -224,9 +225,10 @@ static void test_a_gateway_is_in_the_roster_before_it_names_itself(void **state)
 	talk(&far, "sentinel get-master-addr-by-name shop", "*2");
 	uint64_t version = rig_find(rig, text_of(".redis/sentinels"))->version;
 
-	rig->now_ns += 3000 * ALARM_MS; /* the other gateways have reported it during this pause */
+	rig->now_ns +=
+		3000 * NSEC_PER_MSEC; /* the other gateways have reported it during this pause */
 	/* Delay the overdue heartbeat, so that the lookup's catalog read finishes first. */
-	rig->backend[0].delay_ns = 100 * ALARM_MS;
+	rig->backend[0].delay_ns = 100 * NSEC_PER_MSEC;
 	rig_step(rig);
 	rig->backend[0].delay_ns = 0;
 	rig->gateway[0].acl.asked_ns = rig->now_ns;
@@ -249,7 +251,7 @@ static void test_a_read_only_cluster_switches_once(void **state)
 		uint64_t began_ns = rig->now_ns;
 
 		talk(&far, "sentinel get-master-addr-by-name shop", "*2");
-		assert_in_range(rig->now_ns - began_ns, 0, 50 * ALARM_MS);
+		assert_in_range(rig->now_ns - began_ns, 0, 50 * NSEC_PER_MSEC);
 		is_silent(&b, 170);
 	}
 	rig->backend[0].is_cut_off = false;
@@ -528,7 +530,7 @@ static void test_scripts_while_the_library_is_unreadable(void **state)
 	uint64_t began_ns = rig->now_ns;
 
 	with_seven(&a, "evalsha # 0", ":7");
-	assert_in_range(rig->now_ns - began_ns, 0, 50 * ALARM_MS);
+	assert_in_range(rig->now_ns - began_ns, 0, 50 * NSEC_PER_MSEC);
 	with_seven(&b, "evalsha # 0", "-NOSCRIPT");
 	with_seven(&b, "script load " SEVEN ";evalsha # 0", "$40;:7");
 	rig->updates_end = CAIRN_OK;

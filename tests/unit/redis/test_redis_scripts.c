@@ -10,6 +10,7 @@
 #include <cmocka.h>
 
 #include "mgmt/redis/script/runtime.h"
+#include "replication/core/time_units.h"
 #include "tests/unit/redis/redis_rig.h"
 
 #define STOPPED	 "-ERR the script was stopped and changed nothing: "
@@ -226,7 +227,7 @@ static void expire_in_linker(void *returned)
 static void test_the_time_limit_waits_for_the_dynamic_linker(void **state)
 {
 	struct runtime *r = runtime_new(initialize_nothing, NULL);
-	struct runtime_budget budget = { .cpu_ns = 60000 * ALARM_MS };
+	struct runtime_budget budget = { .cpu_ns = 60000 * NSEC_PER_MSEC };
 	bool returned = false;
 
 	(void)state;
@@ -387,7 +388,7 @@ static void test_an_acl_change_does_not_divide_an_exec(void **state)
 	check(&b, "acl setuser u on >p ~* +@all", "+OK");
 	check(&a, "auth u p", "+OK");
 	begin_transfer("return redis.call('incr', redis.call('keys', 'y*')[1])");
-	rig->backend[0].delay_ns = 200 * ALARM_MS;
+	rig->backend[0].delay_ns = 200 * NSEC_PER_MSEC;
 	send_line(&b, "acl deluser u");
 	while (a.connection->user) {
 		acl_refresh(&rig->gateway[0]);
@@ -413,7 +414,7 @@ static void test_time_advances_between_starts(void **state)
 
 	(void)state;
 	check(&a, "ping", "+PONG");
-	rig->backend[0].delay_ns = 100 * ALARM_MS;
+	rig->backend[0].delay_ns = 100 * NSEC_PER_MSEC;
 	snprintf(source, sizeof(source),
 		 "local t = redis.call('time') redis.call('get', 'x') return t[1] * 1e6 + t[2] - "
 		 "%lld >= 2e5",
@@ -427,9 +428,9 @@ static void test_the_throttle_spares_fast_scripts(void **state)
 
 	(void)state;
 	eval("return 1", ":1");
-	t->spent_ns = 5000 * ALARM_MS; /* starts a pause that outlasts the timeout */
+	t->spent_ns = 5000 * NSEC_PER_MSEC; /* starts a pause that outlasts the timeout */
 	eval("return 1", ":1");
-	assert_true(t->spent_ns >= 5000 * ALARM_MS);
+	assert_true(t->spent_ns >= 5000 * NSEC_PER_MSEC);
 	eval("redis.call('set', 'k', 1) repeat until false", "-TRYAGAIN");
 	check(&b, "get k", "$-1");
 }

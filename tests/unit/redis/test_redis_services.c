@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "mgmt/common/gateway_table.h"
+#include "replication/core/time_units.h"
 #include "tests/unit/redis/redis_talk.h"
 
 #define LOOKUP "sentinel get-master-addr-by-name "
@@ -91,7 +92,7 @@ static void users_of_0_5_0_with_maxmemory_are_readable(void **state)
 	key->value.bytes = 0;
 	buffer_add(&key->value, text_of(stored));
 	key->version = ++rig->last_version;
-	rig_run(rig, 2 * ACL_LEASE_NS / ALARM_MS);
+	rig_run(rig, 2 * ACL_LEASE_NS / NSEC_PER_MSEC);
 	talk(&b, "acl users;auth u any;auth v any", "*3 $7 default $1 u $1 v;+OK;+OK");
 	talk(&b, "config get maxmemory", "*2 $9 maxmemory $10 5368709120");
 }

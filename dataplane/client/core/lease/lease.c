@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "dataplane/client/core/lease/lease_priv.h"
+#include "replication/core/time_units.h"
 
 struct lease_client *lease_client_create(const struct lease_client_config *config)
 {
@@ -268,7 +269,7 @@ void lease_transact(struct lease_task *t, lease_decide *decide, lease_step *next
 	t->txn.earlier_aborts = t->aborts;
 	t->txn_server = first_server(c);
 	if (t->deadline_ns == 0)
-		t->txn.timeout_ns = min_u64(lease_timers(t)->timeout_ns, UINT32_MAX * LEASE_MS)
+		t->txn.timeout_ns = min_u64(lease_timers(t)->timeout_ns, UINT32_MAX * NSEC_PER_MSEC)
 				    << t->doublings;
 	if (t->deadline_ns != 0 && !get_timeout(t, &t->txn.timeout_ns))
 		status = STATUS_NOT_SERVING;

@@ -14,6 +14,7 @@
 #include <stdlib.h>
 
 #include "dataplane/client/core/lease/lease_queue.h"
+#include "replication/core/time_units.h"
 
 /* In ticks. */
 #define STANDBY_TICKS	3u  /* between a standby's reads */
@@ -30,7 +31,7 @@
 #define SILENT_TTLS 3u /* of successful probes without a renewal; outages then extend no lease */
 
 #define DRIFT_SHARE 500u
-#define ROUNDING_NS (2 * LEASE_MS)
+#define ROUNDING_NS (2 * NSEC_PER_MSEC)
 
 /* The watcher, or the check of one lease. The table may drop that lease at any time. */
 struct helper {
@@ -361,7 +362,7 @@ static void on_timer_deleted(struct lease_task *t)
 static uint64_t remaining_ns(const struct lease_expirer *x, const struct tracked *l,
 			     uint64_t meter_ms)
 {
-	uint64_t age_ns = (LEASE_METER_MS - min_u64(meter_ms, LEASE_METER_MS)) * LEASE_MS;
+	uint64_t age_ns = (LEASE_METER_MS - min_u64(meter_ms, LEASE_METER_MS)) * NSEC_PER_MSEC;
 	uint64_t resumed_ns = l->ttl_ns < SHORT_TTL_TICKS * x->tick_ns ? x->stall_ns : x->outage_ns;
 	uint64_t ttl_ns = with_margin(l->ttl_ns);
 
@@ -457,7 +458,7 @@ static bool track(struct lease_expirer *x, const struct cairn_event *e)
 		}
 		x->counts.leases++;
 	}
-	(*at)->ttl_ns = list.ttl_ms * LEASE_MS;
+	(*at)->ttl_ns = list.ttl_ms * NSEC_PER_MSEC;
 	(*at)->due_ns = 0;
 	queue_if_due(x, *at);
 	return true;

@@ -10,6 +10,7 @@
 #include <stdlib.h>
 
 #include "dataplane/client/core/lease/lease_priv.h"
+#include "replication/core/time_units.h"
 
 #define HEAD_BYTES 18u
 
@@ -23,7 +24,7 @@ bool lease_list_decode(const uint8_t *value, uint32_t bytes, struct lease_list *
 		return false;
 	l = (struct lease_list) { load_u64(value), load_u64(value + 8), load_u16(value + 16),
 				  .at = value + HEAD_BYTES };
-	if (l.count > CAIRN_LEASE_KEYS_MAX || l.ttl_ms > CAIRN_LEASE_TTL_MAX_NS / LEASE_MS)
+	if (l.count > CAIRN_LEASE_KEYS_MAX || l.ttl_ms > CAIRN_LEASE_TTL_MAX_NS / NSEC_PER_MSEC)
 		return false;
 	for (uint32_t i = 0; i < l.count; i++) {
 		uint32_t name = bytes - at >= 2 ? load_u16(value + at) : 0;

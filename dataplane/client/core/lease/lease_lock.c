@@ -9,7 +9,9 @@
  */
 #include "dataplane/client/core/lease/lease_lock.h"
 
-#define OUTAGE_NS	   1000000000ull /* longer than a failover */
+#include "replication/core/time_units.h"
+
+#define OUTAGE_NS	   NSEC_PER_SEC /* longer than a failover */
 #define LINGER_RETRANSMITS 5u
 #define LINGER_RECORDS	   128u /* of the session add that time once more */
 #define FULL_RETRANSMITS   50u	/* between attempts to enter a full queue */

@@ -4,6 +4,7 @@
 
 #include "dataplane/client/core/lease/lease_priv.h"
 #include "dataplane/client/core/txn/txn_program.h"
+#include "replication/core/time_units.h"
 
 #define REVOKE_POLLS_PER_RETRANSMIT 16u /* at first */
 
@@ -126,7 +127,7 @@ static void on_grant(struct lease_task *t)
 
 static void grant(struct lease_task *t)
 {
-	lease_grant(t, (op_of(t)->op.ttl_ns + LEASE_MS - 1) / LEASE_MS, on_grant);
+	lease_grant(t, (op_of(t)->op.ttl_ns + NSEC_PER_MSEC - 1) / NSEC_PER_MSEC, on_grant);
 }
 
 /* ---- renew ----------------------------------------------------------------------------------- */
@@ -225,8 +226,8 @@ static enum status decide_inspect(struct lease_task *t)
 	if (!timer->exists || !lease_list_decode(t->list.data, t->list.bytes, &l))
 		return STATUS_NOT_FOUND;
 	info->id = l.id;
-	info->ttl_ns = l.ttl_ms * LEASE_MS;
-	info->remaining_ns = (l.ttl_ms - min_u64(age_ms, l.ttl_ms)) * LEASE_MS;
+	info->ttl_ns = l.ttl_ms * NSEC_PER_MSEC;
+	info->remaining_ns = (l.ttl_ms - min_u64(age_ms, l.ttl_ms)) * NSEC_PER_MSEC;
 	info->keys = calloc(1, l.count * (sizeof(*info->keys) + 1) + l.name_bytes + 1);
 	if (!info->keys)
 		return STATUS_BUSY;

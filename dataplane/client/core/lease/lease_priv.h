@@ -24,7 +24,6 @@
 #include "dataplane/client/core/owners.h"
 #include "replication/core/expiry/lease_record.h"
 
-#define LEASE_MS	    1000000ull
 #define LEASE_NEVER	    UINT64_MAX
 #define LEASE_DOUBLINGS_MAX 3u
 

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Grants a session's lease, renews it, and revokes it when the session closes. */
 #include "dataplane/client/core/lease/lease_queue.h"
+#include "replication/core/time_units.h"
 
 #define RENEWALS_PER_TTL 3u
 #define ATTEMPTS_PER_TTL 6u
@@ -80,7 +81,7 @@ static void advance(struct lease_task *t)
 	if (s->is_closing && LIST_EMPTY(&s->locks)) {
 		revoke(s);
 	} else if (s->status == STATUS_NOT_SERVING && s->is_wanted) {
-		lease_grant(t, s->ttl_ns / LEASE_MS, on_granted);
+		lease_grant(t, s->ttl_ns / NSEC_PER_MSEC, on_granted);
 	} else if (s->status != STATUS_OK || now_ns < s->renew_ns) {
 		lease_sleep(t, s->status == STATUS_OK ? s->renew_ns : LEASE_NEVER, advance);
 	} else {
@@ -103,7 +104,7 @@ struct lease_session *lease_session_create(struct lease_client *c, uint64_t ttl_
 		return NULL;
 	s->task.kind = LEASE_TASK_SESSION;
 	s->task.cleanup = clean_up;
-	s->ttl_ns = (ttl_ns + LEASE_MS - 1) / LEASE_MS * LEASE_MS;
+	s->ttl_ns = (ttl_ns + NSEC_PER_MSEC - 1) / NSEC_PER_MSEC * NSEC_PER_MSEC;
 	s->status = STATUS_NOT_SERVING;
 	LIST_INIT(&s->locks);
 	return s;

@@ -3,9 +3,10 @@
 #include <stdlib.h>
 
 #include "dataplane/client/core/log/clog_priv.h"
+#include "replication/core/time_units.h"
 
-#define HEARTBEAT_DEFAULT_NS (100 * CLOG_MS)
-#define BATCH_DEFAULT_NS     (2 * CLOG_MS)
+#define HEARTBEAT_DEFAULT_NS (100 * NSEC_PER_MSEC)
+#define BATCH_DEFAULT_NS     (2 * NSEC_PER_MSEC)
 #define BUFFER_DEFAULT_BYTES (4u << 20)
 #define CHUNK_TIMEOUTS	     5u	 /* a chunk takes several round trips */
 #define TIMEOUT_SPANS	     50u /* short, because every request can be repeated */
@@ -270,7 +271,7 @@ void clog_submit(struct clog_request q, struct clog_key key, struct client_op op
 		op.key = text;
 		op.key_bytes = clog_key_write(q.log->name, key, text);
 	}
-	op.timeout_ns = clog_span_ns(q.log, TIMEOUT_SPANS) + op.hold_ms * CLOG_MS;
+	op.timeout_ns = clog_span_ns(q.log, TIMEOUT_SPANS) + op.hold_ms * NSEC_PER_MSEC;
 	if (op.body_bytes > CLOG_ENTRY_BYTES_MAX)
 		op.timeout_ns = max_u64(CHUNK_TIMEOUTS * op.timeout_ns, c->core->config.timeout_ns);
 	op.server = q.log->server;

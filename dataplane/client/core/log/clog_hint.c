@@ -5,6 +5,7 @@
  * but never correctness. A reader of a busy log does not poll.
  */
 #include "dataplane/client/core/log/clog_priv.h"
+#include "replication/core/time_units.h"
 #include "replication/core/wire/changes.h"
 
 #define HOLD_SPANS 12u
@@ -47,7 +48,7 @@ void clog_hint_run(struct clog *log)
 {
 	const struct clog_client *c = log->client;
 	uint64_t hold_ms =
-		min_u64(clog_span_ns(log, HOLD_SPANS) / CLOG_MS + 1, CHANGES_HOLD_MS_MAX);
+		min_u64(clog_span_ns(log, HOLD_SPANS) / NSEC_PER_MSEC + 1, CHANGES_HOLD_MS_MAX);
 	uint8_t prefix[CLOG_KEY_BYTES];
 
 	if (log->reader.stage != STAGE_RECORDS || !log->reader.waiting || clog_is_mine(log))

@@ -5,6 +5,7 @@
  */
 #include "dataplane/client/core/log/clog_priv.h"
 #include "replication/core/space/hosted_space.h"
+#include "replication/core/time_units.h"
 
 void clog_set_lease(struct clog *log, uint16_t lease_ms)
 {
@@ -22,7 +23,7 @@ void clog_lease_on_written(struct clog *log)
 	const struct clog_view *v = &log->view;
 
 	if (log->writer.active && log->claim.wanted && clog_is_mine(log))
-		log->lease.own_end_ns = v->started_ns + clog_lease_ms(&v->head) * CLOG_MS;
+		log->lease.own_end_ns = v->started_ns + clog_lease_ms(&v->head) * NSEC_PER_MSEC;
 }
 
 static bool is_hosted(const struct clog *log)
@@ -39,7 +40,7 @@ void clog_lease_on_read(struct clog *log, struct clog_head *h)
 	 */
 	if (h->history != 0 && h->heartbeats == 0 && is_hosted(log))
 		clog_set_lease_ms(h, CLOG_HOSTED_LEASE_MS);
-	uint64_t end_ns = clog_after_ns(log, clog_lease_ms(h) * CLOG_MS * 4 / 3);
+	uint64_t end_ns = clog_after_ns(log, clog_lease_ms(h) * NSEC_PER_MSEC * 4 / 3);
 
 	if (clog_lease_ms(h) != 0 &&
 	    (h->heartbeats != old->heartbeats || h->history != old->history))

@@ -4,6 +4,7 @@
  * the trimming. A reader that has none notices the missing keys and stops.
  */
 #include "dataplane/client/core/log/clog_priv.h"
+#include "replication/core/time_units.h"
 
 #define RENEW_SPANS 50u
 
@@ -95,7 +96,7 @@ void clog_pin_run(struct clog *log)
 	op.edit = (struct edit) { .guard = is_held(p) ? EDIT_IF_VERSION : EDIT_IF_ABSENT,
 				  .change = EDIT_PUT,
 				  .timing = EDIT_IN,
-				  .deadline.due_ms = log->options.pin_ns / CLOG_MS + 1 };
+				  .deadline.due_ms = log->options.pin_ns / NSEC_PER_MSEC + 1 };
 	clog_set_value(&op, &value, sizeof(value));
 	p->busy = true;
 	p->sent = value.place;

@@ -14,7 +14,6 @@
 
 #define CLOG_WINDOW	  32u /* entries or deletions in flight */
 #define CLOG_CHUNK_WINDOW 4u  /* few, so that a snapshot does not delay commits */
-#define CLOG_MS		  1000000ull
 
 struct clog_request;
 typedef void clog_done(const struct clog_request *q, const struct client_completion *done);

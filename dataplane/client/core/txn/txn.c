@@ -5,10 +5,11 @@
 #include "dataplane/client/core/core_priv.h"
 #include "dataplane/client/core/txn/txn_priv.h"
 #include "replication/core/space/reserve.h"
+#include "replication/core/time_units.h"
 
-#define GRACE_NS	   1000000000ull
+#define GRACE_NS	   NSEC_PER_SEC
 #define TIMEOUT_MAX_NS	   (UINT64_MAX / 4)
-#define BACK_OFF_NS	   400000ull
+#define BACK_OFF_NS	   (400 * NSEC_PER_USEC)
 #define BACK_OFF_DOUBLINGS 4u
 #define LEVEL_KEYS                                                                     \
 	32u /* the lock timeout doubles from this many keys, and with each factor of 4 \

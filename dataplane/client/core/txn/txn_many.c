@@ -7,9 +7,10 @@
 
 #include "dataplane/client/core/core_priv.h"
 #include "dataplane/client/core/txn/txn_priv.h"
+#include "replication/core/time_units.h"
 #include "replication/core/txn/get_many.h"
 
-#define UNREADABLE_NS 1000000000ull /* how long a shard that cannot read locally gets only GETs */
+#define UNREADABLE_NS NSEC_PER_SEC /* how long a shard that cannot read locally gets only GETs */
 #define NO_GROUP      UINT8_MAX
 #define NO_BATCH      UINT16_MAX
 

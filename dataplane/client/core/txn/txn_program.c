@@ -6,8 +6,7 @@
 #include "dataplane/client/include/cairn_lease.h"
 #include "replication/core/expiry/lease_record.h"
 #include "replication/core/number.h"
-
-#define NS_PER_MS 1000000u
+#include "replication/core/time_units.h"
 
 _Static_assert(CAIRN_TXN_KEYS_MAX == TXN_KEYS_MAX, "same limit");
 _Static_assert(CAIRN_TXN_BYTES_MAX == TXN_BYTES_MAX, "same limit");
@@ -102,7 +101,7 @@ static void set_value(struct txn_write *w, const void *value, size_t bytes)
 static void set_ttl(struct txn_write *w, uint64_t ttl_ns)
 {
 	w->timing = ttl_ns != 0 ? EDIT_IN : EDIT_CLEAR;
-	w->ms = (ttl_ns + NS_PER_MS - 1) / NS_PER_MS;
+	w->ms = (ttl_ns + NSEC_PER_MSEC - 1) / NSEC_PER_MSEC;
 	if (ttl_ns == CAIRN_ATTACH) {
 		w->timing = EDIT_AT;
 		w->ms = LEASE_MARK_MIN;
@@ -133,7 +132,7 @@ static enum status execute(struct statement *s, struct cairn_item *item)
 	} else {
 		s->read = now.value;
 		item->value.bytes = now.value_bytes;
-		item->number = (int64_t)(lease_visible_ttl(now.ttl_ms) * NS_PER_MS);
+		item->number = (int64_t)(lease_visible_ttl(now.ttl_ms) * NSEC_PER_MSEC);
 		item->version = public_version(now.version);
 	}
 	return STATUS_OK;
@@ -287,7 +286,7 @@ static enum status take_details(struct program *p, const struct txn_verdict *v)
 			continue;
 		branch_of(p)[d.index].read = d.value;
 		item->value.bytes = d.value_bytes;
-		item->number = (int64_t)(lease_visible_ttl((uint64_t)d.number) * NS_PER_MS);
+		item->number = (int64_t)(lease_visible_ttl((uint64_t)d.number) * NSEC_PER_MSEC);
 		item->version = public_version(d.version);
 	}
 	return STATUS_OK;

@@ -2,6 +2,7 @@
 /* Sends a job's code, guarded commit or request for a hold (docs/design/transactions.md). */
 #include "dataplane/client/core/core_priv.h"
 #include "dataplane/client/core/txn/txn_priv.h"
+#include "replication/core/time_units.h"
 #include "replication/core/txn/sequence.h"
 
 #define REDIRECTS_MAX	   3u
@@ -9,7 +10,6 @@
 #define OLD_RELEASE_FACTOR 100u /* likewise */
 #define WAITED_FACTOR	   2u	/* of retransmit_ns; a later refusal has waited for something */
 #define QUEUED_SHARE	   8u	/* of a job's timeout, by which a retransmission may be delayed */
-#define NS_PER_MS	   1000000u
 
 static void send_program(struct txn_job *j);
 
@@ -216,7 +216,8 @@ static uint8_t queued_ms(const struct txn_job *j)
 {
 	uint64_t max_ns = (j->deadline_ns - j->started_ns) / QUEUED_SHARE;
 
-	return (uint8_t)min_u64(min_u64(j->client->hold_wait_ns, max_ns) / NS_PER_MS, UINT8_MAX);
+	return (uint8_t)min_u64(min_u64(j->client->hold_wait_ns, max_ns) / NSEC_PER_MSEC,
+				UINT8_MAX);
 }
 
 static bool program_request(struct txn_job *j, uint32_t index, struct client_op *op)

@@ -5,6 +5,7 @@
  * quiet.
  */
 #include "dataplane/client/core/watch/watch_priv.h"
+#include "replication/core/time_units.h"
 
 #define FEW_READS	  64u
 #define PAUSED_READS_MAX  8192u /* a longer round would keep writers waiting for too long */
@@ -125,7 +126,7 @@ static void send_pause(struct watch *w, struct lane *l)
 				.timeout_ns = pause_limit_ns(w) };
 
 	store_u32(value, w->cut.pause_id);
-	store_u32(value + 4, w->cut.is_paused ? (uint32_t)(pause_limit_ns(w) / 1000) : 0);
+	store_u32(value + 4, w->cut.is_paused ? (uint32_t)(pause_limit_ns(w) / NSEC_PER_USEC) : 0);
 	l->pause_due = false;
 	watch_submit(&(struct watch_request) { w, on_pause, .lane = l }, &op);
 }

@@ -6,9 +6,9 @@
 #include <stdlib.h>
 
 #include "dataplane/client/core/watch/watch_priv.h"
+#include "replication/core/time_units.h"
 
-#define MS		  1000000ull
-#define WAIT_MIN_NS	  (10 * MS)
+#define WAIT_MIN_NS	  (10 * NSEC_PER_MSEC)
 #define WAIT_DOUBLINGS	  4u /* of WAIT_MIN_NS, for a key whose expiry is delayed */
 #define TTL_EXACT_MS	  60000u
 #define TTL_MAX_MS	  86400000u
@@ -80,7 +80,7 @@ void watch_expiry_set(struct watch *w, struct watch_key *k, uint64_t sent_ns, ui
 	/* The clocks drift apart during a long TTL, so measure its last part again. */
 	if (ttl_ms > TTL_EXACT_MS)
 		ttl_ms = min_u64(ttl_ms - ttl_ms / TTL_EARLY_DIVISOR, TTL_MAX_MS);
-	k->due_ns = max_u64(sent_ns + ttl_ms * MS, soonest_ns);
+	k->due_ns = max_u64(sent_ns + ttl_ms * NSEC_PER_MSEC, soonest_ns);
 	k->overdue =
 		k->due_ns == soonest_ns ? (uint8_t)min_u32(k->overdue + 1u, WAIT_DOUBLINGS) : 0;
 	sift(w, w->timer_count++, k);

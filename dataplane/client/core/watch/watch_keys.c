@@ -8,10 +8,10 @@
 #include "dataplane/client/core/watch/watch_priv.h"
 #include "replication/core/crc.h"
 #include "replication/core/expiry/lease_record.h"
+#include "replication/core/time_units.h"
 
 #define BUCKETS_MIN    4u
 #define BUCKETS_CACHED 4096u
-#define NS_PER_MS      1000000u
 
 /* ---- the table ------------------------------------------------------------------------------- */
 
@@ -243,7 +243,7 @@ static void deliver(struct watch_request *q, const struct client_completion *don
 					       .version = { version.version,
 							    writer_node(version.writer),
 							    writer_incarnation(version.writer) },
-					       .ttl_ns = ttl_ms * NS_PER_MS,
+					       .ttl_ns = ttl_ms * NSEC_PER_MSEC,
 				       } };
 	memcpy(e->data, k->name, k->bytes);
 	if (done->is_body)

@@ -7,8 +7,8 @@
 #include <stdlib.h>
 
 #include "dataplane/client/core/watch/watch_priv.h"
+#include "replication/core/time_units.h"
 
-#define MS		    1000000u
 #define HOLD_RETRANSMITS    12u
 #define BARRIER_RETRANSMITS 50u
 #define LOCK_FAILURES_MAX   3u
@@ -179,8 +179,8 @@ static void send_poll(struct watch *w, struct lane *l)
 	    (!w->draining || w->stale_count > SCAN_STALE_MAX))
 		op.delay_ns = retransmit_ns(w) / 2;
 	if (l->sync == SYNC_DONE && !l->failing)
-		op.hold_ms = (uint8_t)min_u64(hold_ns / MS + 1, CHANGES_HOLD_MS_MAX);
-	op.timeout_ns += (uint64_t)op.hold_ms * MS;
+		op.hold_ms = (uint8_t)min_u64(hold_ns / NSEC_PER_MSEC + 1, CHANGES_HOLD_MS_MAX);
+	op.timeout_ns += (uint64_t)op.hold_ms * NSEC_PER_MSEC;
 	l->polling = true;
 	l->operation =
 		watch_submit(&(struct watch_request) { w, on_poll, l, .is_poll = true }, &op);

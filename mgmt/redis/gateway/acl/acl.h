@@ -14,9 +14,10 @@
 
 #include "mgmt/redis/gateway/acl/user.h"
 #include "mgmt/redis/gateway/request.h"
+#include "replication/core/time_units.h"
 
 #define ACL_KEY	     LAYOUT_OWN "users"
-#define ACL_LEASE_NS (200 * ALARM_MS)
+#define ACL_LEASE_NS (200 * NSEC_PER_MSEC)
 
 enum acl_refusal_kind { ACL_LOGIN_FAILED, ACL_DENIED, ACL_REFUSAL_KINDS };
 

@@ -2,9 +2,10 @@
 #include "mgmt/redis/gateway/admin/basics.h"
 
 #include "mgmt/redis/gateway/gateway.h"
+#include "replication/core/time_units.h"
 
-#define POLL_NS		(ALARM_MS / 2)
-#define VIEW_TIMEOUT_NS (100 * ALARM_MS) /* longest wait for the local node's current view */
+#define POLL_NS		(NSEC_PER_MSEC / 2)
+#define VIEW_TIMEOUT_NS (100 * NSEC_PER_MSEC) /* longest wait for the local node's current view */
 
 void basics_ok(struct request *r)
 {

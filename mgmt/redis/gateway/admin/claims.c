@@ -1,7 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "mgmt/redis/gateway/admin/claims.h"
 
-#define RETRY_NS (1000 * ALARM_MS)
+#include "replication/core/time_units.h"
+
+#define RETRY_NS NSEC_PER_SEC
 
 static bool is_database_name(struct text name, char out[HOSTED_NAME_BYTES])
 {

@@ -10,8 +10,7 @@
 #include "mgmt/redis/gateway/admin/slots.h"
 #include "mgmt/redis/gateway/gateway.h"
 #include "mgmt/redis/store/backend_sample.h"
-
-#define NS_PER_S 1000000000u
+#include "replication/core/time_units.h"
 
 /* Sum a 64-bit field of struct gateway over all threads. */
 #define TOTAL(g, field) total(g, &(g)->field)
@@ -68,8 +67,9 @@ static void server(const struct connection *c, struct buffer *out)
 	number(out, "process_id", (uint64_t)getpid());
 	number(out, "threads", g->group->count);
 	number(out, "tcp_port", g->settings.port);
-	number(out, "uptime_in_seconds", (g->alarms.now_ns - g->started_ns) / NS_PER_S);
-	number(out, "uptime_in_days", (g->alarms.now_ns - g->started_ns) / NS_PER_S / 86400);
+	number(out, "uptime_in_seconds", (g->alarms.now_ns - g->started_ns) / NSEC_PER_SEC);
+	number(out, "uptime_in_days",
+	       (g->alarms.now_ns - g->started_ns) / NSEC_PER_SEC / SEC_PER_DAY);
 }
 
 static void clients(const struct connection *c, struct buffer *out)
@@ -120,9 +120,9 @@ static void stats(const struct connection *c, struct buffer *out)
 
 	for (size_t i = 0; i < COMMANDS_MAX; i++)
 		commands += TOTAL(g, count.command[i].done);
-	if (since_ns >= NS_PER_S / 10) {
-		g->group->sample.per_second =
-			(commands - g->group->sample.commands) * 1000 / (since_ns / ALARM_MS);
+	if (since_ns >= NSEC_PER_SEC / 10) {
+		g->group->sample.per_second = (commands - g->group->sample.commands) *
+					      MSEC_PER_SEC / (since_ns / NSEC_PER_MSEC);
 		g->group->sample.commands = commands;
 		g->group->sample.ns = g->alarms.now_ns;
 	}
@@ -299,8 +299,8 @@ void info_reply_time(struct reply *reply, int64_t unix_us)
 	uint8_t buf[TEXT_INTEGER_BYTES];
 
 	reply_array(reply, 2);
-	reply_bulk(reply, text_of_integer(unix_us / 1000000, buf));
-	reply_bulk(reply, text_of_integer(unix_us % 1000000, buf));
+	reply_bulk(reply, text_of_integer(unix_us / USEC_PER_SEC, buf));
+	reply_bulk(reply, text_of_integer(unix_us % USEC_PER_SEC, buf));
 }
 
 void info_time(struct request *r)

@@ -3,8 +3,10 @@
 
 #include <stdio.h>
 
-#define FOLLOW_NS (100 * ALARM_MS)
-#define IDLE_NS	  (2000 * ALARM_MS) /* while there is no database */
+#include "replication/core/time_units.h"
+
+#define FOLLOW_NS (100 * NSEC_PER_MSEC)
+#define IDLE_NS	  (2 * NSEC_PER_SEC) /* while there is no database */
 
 static void start_round(struct owners *o);
 

@@ -2,11 +2,12 @@
 #include "mgmt/redis/gateway/connection/contact.h"
 
 #include "mgmt/redis/gateway/gateway.h"
+#include "replication/core/time_units.h"
 
-#define PROBE_NS     (1000 * ALARM_MS)
-#define RETRY_NS     (20 * ALARM_MS)
-#define CUT_OFF_NS   (2000 * ALARM_MS) /* longer than an election or a view change */
-#define FAILURES_MIN 2u		       /* one may only mean that this process was paused */
+#define PROBE_NS     NSEC_PER_SEC
+#define RETRY_NS     (20 * NSEC_PER_MSEC)
+#define CUT_OFF_NS   (2 * NSEC_PER_SEC) /* longer than an election or a view change */
+#define FAILURES_MIN 2u			/* one may only mean that this process was paused */
 
 static void check(struct alarm *t)
 {

@@ -2,28 +2,31 @@
 #include "mgmt/redis/gateway/connection/drain.h"
 
 #include "mgmt/redis/gateway/gateway.h"
+#include "replication/core/time_units.h"
 
-#define CHECK_NS (20 * ALARM_MS)
+#define CHECK_NS (20 * NSEC_PER_MSEC)
 
 /* Limits on the time for which output makes no progress. */
-#define STALLED_NS (100 * ALARM_MS) /* start reading ahead */
-#define DISCARD_NS \
-	(5000 * ALARM_MS) /* while draining, run the remaining commands without replies */
-#define DEADLOCK_NS (10000 * ALARM_MS) /* kill the connection if its input buffer is full too */
+#define STALLED_NS (100 * NSEC_PER_MSEC) /* start reading ahead */
+/* While draining, run the remaining commands without replies. */
+#define DISCARD_NS (5000 * NSEC_PER_MSEC)
+
+/* Kill the connection if its input buffer is full too. */
+#define DEADLOCK_NS (10000 * NSEC_PER_MSEC)
 
 /* How long a draining connection reads. The short period applies while the listeners are closed. */
-#define GRACE_NS       (2000 * ALARM_MS)
-#define GRACE_SHORT_NS (250 * ALARM_MS)
+#define GRACE_NS       (2 * NSEC_PER_SEC)
+#define GRACE_SHORT_NS (250 * NSEC_PER_MSEC)
 
 /*
  * A connection's time limits start at most this long after the gateway began to stop. Both stages
  * then end within the minute after which cairnd kills the process, possibly during an EXEC.
  */
-#define LATEST_START_NS (15000 * ALARM_MS)
+#define LATEST_START_NS (15 * NSEC_PER_SEC)
 
 /* After a read of this size, more of a pipeline may be in transit for up to PAUSE_NS. */
 #define PIPELINE_BYTES 512u
-#define PAUSE_NS       (50 * ALARM_MS)
+#define PAUSE_NS       (50 * NSEC_PER_MSEC)
 
 static uint64_t stalled_ns(const struct connection *c)
 {

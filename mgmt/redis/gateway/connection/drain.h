@@ -13,9 +13,10 @@
 #define CAIRN_MGMT_REDIS_GATEWAY_DRAIN_H
 
 #include "mgmt/redis/gateway/connection/connection.h"
+#include "replication/core/time_units.h"
 
 /* After draining for this long, a connection refuses the commands that it has not yet started. */
-#define DRAIN_LIMIT_NS (30000 * ALARM_MS)
+#define DRAIN_LIMIT_NS (30 * NSEC_PER_SEC)
 
 enum drain_stage {
 	DRAIN_NONE,

@@ -3,6 +3,7 @@
 
 #include "mgmt/redis/gateway/gateway.h"
 #include "mgmt/redis/store/stepwise.h"
+#include "replication/core/time_units.h"
 
 /* A script that discovers its keys one by one needs many starts, each with its own timeout. */
 #define RETRY_TIMEOUTS 5u
@@ -107,7 +108,7 @@ static bool find_items(struct chunk *c, const struct request *r, struct item **i
 {
 	for (uint32_t i = 0; i < r->key_count; i++) {
 		items[i] = task_find(&c->task, request_key(r, i))->item;
-		if (!item_seems_expired(items[i], r->gateway->alarms.unix_us / 1000))
+		if (!item_seems_expired(items[i], r->gateway->alarms.unix_us / USEC_PER_MSEC))
 			continue;
 		if (!c->commands.is_exec)
 			return false;
@@ -211,7 +212,8 @@ static bool begin_scripts(struct chunk *c)
 
 	c->is_throttled = verdict == THROTTLE_WAIT;
 	c->scope.is_trial = verdict == THROTTLE_TRIAL;
-	c->scope.cpu_ns = c->scope.is_trial ? THROTTLE_TRIAL_NS : g->settings.script_ms * ALARM_MS;
+	c->scope.cpu_ns =
+		c->scope.is_trial ? THROTTLE_TRIAL_NS : g->settings.script_ms * NSEC_PER_MSEC;
 	return !c->is_throttled && scope_begin_run(&c->scope);
 }
 

@@ -5,6 +5,7 @@
 #include "mgmt/redis/gateway/execution/flush.h"
 #include "mgmt/redis/gateway/execution/keyspace.h"
 #include "mgmt/redis/gateway/gateway.h"
+#include "replication/core/time_units.h"
 
 /*
  * SCAN returns keys by ranges of a fixed 32-bit hash, so that a cursor stays valid in later scripts
@@ -183,8 +184,8 @@ static bool delete_expired(struct scope *s, int64_t now_ms)
 bool eval_keyspace_run(struct scope *s, struct request *r, uint64_t random)
 {
 	struct buffer keys = { 0 };
-	bool continues =
-		delete_expired(s, r->gateway->alarms.unix_us / 1000) && run(s, r, random, &keys);
+	bool continues = delete_expired(s, r->gateway->alarms.unix_us / USEC_PER_MSEC) &&
+			 run(s, r, random, &keys);
 
 	buffer_free(&keys);
 	return continues;

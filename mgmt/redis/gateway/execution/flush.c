@@ -6,17 +6,18 @@
 #include "mgmt/redis/gateway/execution/keyspace.h"
 #include "mgmt/redis/gateway/gateway.h"
 #include "mgmt/redis/store/flush_probe.h"
+#include "replication/core/time_units.h"
 
 /*
  * The first attempt is not announced to the gateways, so it must end before the edits that the
  * nodes refuse time out. Each further attempt waits twice as long for edits to stop. Correctness
  * depends on none of these limits.
  */
-#define FIRST_NS       (100 * ALARM_MS)
-#define WINDOW_WORK_NS (5 * ALARM_MS) /* CPU time of FLUSH_WINDOW deletes */
+#define FIRST_NS       (100 * NSEC_PER_MSEC)
+#define WINDOW_WORK_NS (5 * NSEC_PER_MSEC) /* CPU time of FLUSH_WINDOW deletes */
 #define RETRIES_MAX    5u
-#define ANNOUNCE_NS    (FLUSH_CACHE_NS + 100 * ALARM_MS)
-#define PAUSE_NS       (2 * ALARM_MS)
+#define ANNOUNCE_NS    (FLUSH_CACHE_NS + 100 * NSEC_PER_MSEC)
+#define PAUSE_NS       (2 * NSEC_PER_MSEC)
 
 #define DELETE_RETRIES_MAX 3u
 

@@ -6,11 +6,12 @@
 #include "mgmt/redis/gateway/gateway.h"
 #include "mgmt/redis/store/walk.h"
 #include "replication/core/database.h"
+#include "replication/core/time_units.h"
 
 #define COUNT_DEFAULT  10
-#define PAGES_MIN      64   /* that SCAN reads before returning fewer than COUNT keys */
-#define FLUSH_BATCH    256u /* deletes that start together, so that they share log writes */
-#define HALF_CLOSED_NS 1000000000ull /* for which a scan of slots outlives its client's input */
+#define PAGES_MIN      64	    /* that SCAN reads before returning fewer than COUNT keys */
+#define FLUSH_BATCH    256u	    /* deletes that start together, so that they share log writes */
+#define HALF_CLOSED_NS NSEC_PER_SEC /* for which a scan of slots outlives its client's input */
 
 _Static_assert(CALL_DATABASES == DATABASE_COUNT, "the nodes count each database");
 

@@ -19,9 +19,10 @@
 
 #include "mgmt/redis/gateway/request.h"
 #include "mgmt/redis/store/refusal.h"
+#include "replication/core/time_units.h"
 
 #define LIBRARY_SHELVES	 16u
-#define LIBRARY_LEASE_NS (200 * ALARM_MS)
+#define LIBRARY_LEASE_NS (200 * NSEC_PER_MSEC)
 
 /* The reads of one key. All times are 0 until they apply. */
 struct library_reader {

@@ -1,8 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "mgmt/redis/gateway/execution/throttle.h"
 
-#define SHARE_NS (50 * ALARM_MS)
-#define PAUSE_NS (10 * ALARM_MS)
+#include "replication/core/time_units.h"
+
+#define SHARE_NS (50 * NSEC_PER_MSEC)
+#define PAUSE_NS (10 * NSEC_PER_MSEC)
 
 static void pause_over(struct alarm *pause)
 {

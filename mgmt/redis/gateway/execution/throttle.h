@@ -9,8 +9,9 @@
 #define CAIRN_MGMT_REDIS_GATEWAY_THROTTLE_H
 
 #include "mgmt/redis/store/alarm.h"
+#include "replication/core/time_units.h"
 
-#define THROTTLE_TRIAL_NS (10 * ALARM_MS)
+#define THROTTLE_TRIAL_NS (10 * NSEC_PER_MSEC)
 
 enum throttle_verdict { THROTTLE_RUN, THROTTLE_TRIAL, THROTTLE_WAIT };
 

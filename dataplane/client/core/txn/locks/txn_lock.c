@@ -6,9 +6,11 @@
  */
 #include "dataplane/client/core/core_priv.h"
 #include "dataplane/client/core/txn/txn_priv.h"
+#include "replication/core/time_units.h"
 
-#define SPARE_INTERVAL_NS 100000000ull	/* open records in advance if attempts are this frequent */
-#define SPARE_AGE_NS	  1000000000ull /* well before the cluster deletes an idle record */
+/* Open records in advance if attempts are this frequent. */
+#define SPARE_INTERVAL_NS (100 * NSEC_PER_MSEC)
+#define SPARE_AGE_NS	  NSEC_PER_SEC /* well before the cluster deletes an idle record */
 #define WINDOW_GROWTH	  8u
 
 static void lock_next(struct txn_job *j);
