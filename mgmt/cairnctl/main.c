@@ -32,7 +32,6 @@
 #include "mgmt/cairnctl/options_backups.h"
 #include "mgmt/cairnctl/options_bench.h"
 #include "mgmt/cairnctl/provision/provision.h"
-#include "mgmt/cairnctl/recovery_key.h"
 #include "mgmt/cairnctl/redis.h"
 #include "mgmt/cairnctl/system.h"
 #include "mgmt/cli/hosts.h"
@@ -417,7 +416,7 @@ static const struct ctl_command commands[] = {
 	{"system rotate-recovery-key", "", "Replace and print an appliance's recovery key",
 	 "Afterwards only the new key and the TPM open the disks. If the command is\n"
 	 "interrupted, run it again. Exits with 5 unless the TPM opens every encrypted disk.",
-	 NULL, recovery_key_rotate, 0, 0, CTL_CHANGES},
+	 NULL, system_rotate_recovery_key, 0, 0, CTL_CHANGES},
 	{"system update", "FILE|-", "Install a system image for an appliance's next boot",
 	 "FILE is the .efi file that is built with the disk image. It is verified before\n"
 	 "installation. The running image is kept, and the appliance rolls back to it if\n"

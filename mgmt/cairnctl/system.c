@@ -62,10 +62,13 @@ static bool send_all(const struct system *s, const char *data, size_t bytes)
 	return true;
 }
 
-static bool send_request(const struct system *s, const struct ctl_call *call, const char *verb)
+/* Sends the line "VERB NAME [OPTION]". The option may be NULL. */
+static bool send_request(const struct system *s, const struct ctl_call *call, const char *verb,
+			 const char *option)
 {
 	char line[64];
-	int n = snprintf(line, sizeof(line), "%s %s\n", verb, call->by ? call->by : "local");
+	int n = snprintf(line, sizeof(line), "%s %s%s%s\n", verb, call->by ? call->by : "local",
+			 option ? " " : "", option ? option : "");
 
 	return send_all(s, line, (size_t)n);
 }
@@ -172,7 +175,7 @@ static int change(const struct ctl_call *call, const char *verb, const char *pat
 	rc = begin(&s);
 	if (rc)
 		return rc;
-	if (send_request(&s, call, verb) && path)
+	if (send_request(&s, call, verb, NULL) && path)
 		rc = send_input(&s, input, path);
 	if (!rc)
 		rc = hear(&s, call);
@@ -238,7 +241,7 @@ int system_status(const struct ctl_call *call)
 
 	if (rc)
 		return rc;
-	send_request(&s, call, "status");
+	send_request(&s, call, "status", NULL);
 	rc = hear(&s, call);
 	if (rc)
 		return rc;
@@ -270,14 +273,14 @@ int system_status(const struct ctl_call *call)
 	return rc;
 }
 
-int system_recovery_key(const struct ctl_call *call)
+static int print_recovery_key(const struct ctl_call *call, const char *option)
 {
 	static struct system s;
 	int rc = begin(&s);
 
 	if (rc)
 		return rc;
-	send_request(&s, call, "recovery-key");
+	send_request(&s, call, "recovery-key", option);
 	rc = hear(&s, call);
 	if (rc)
 		return rc;
@@ -285,6 +288,16 @@ int system_recovery_key(const struct ctl_call *call)
 		return output_json("cairn.recovery_key/1", json_pack("{s:s}", "key", s.text));
 	puts(s.text);
 	return output_flush();
+}
+
+int system_recovery_key(const struct ctl_call *call)
+{
+	return print_recovery_key(call, NULL);
+}
+
+int system_rotate_recovery_key(const struct ctl_call *call)
+{
+	return print_recovery_key(call, "rotate");
 }
 
 int system_update(const struct ctl_call *call)

@@ -12,6 +12,7 @@
 /* Handlers of the command table. */
 int system_status(const struct ctl_call *call);
 int system_recovery_key(const struct ctl_call *call);
+int system_rotate_recovery_key(const struct ctl_call *call);
 int system_update(const struct ctl_call *call);
 int system_back(const struct ctl_call *call);
 int system_restart(const struct ctl_call *call);
