@@ -81,7 +81,7 @@ void pace_began(struct pace *p, uint64_t now_ns)
 	if (has_waited && wait_was_useful(p)) {
 		p->useless /= 2;
 	} else if (has_waited) {
-		p->useless = min_u32(p->useless + 1 + (p->gathered == 1), USELESS_MAX);
+		p->useless = min_u32(p->useless + (p->gathered == 1 ? 2 : 1), USELESS_MAX);
 		p->exempt_ns = now_ns + ((1u << p->useless) - 2) * p->pause_ns;
 	}
 	p->began_ns = now_ns;

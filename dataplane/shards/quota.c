@@ -160,7 +160,8 @@ static bool is_smaller(const struct shards *s, uint8_t node)
 	bool smaller = q->nodes[node].value_log2 < q->own.value_log2;
 
 	for (enum resource r = 0; r < RESOURCE_COUNT; r++)
-		smaller |= size.of[r] < q->nominal.of[r];
+		if (size.of[r] < q->nominal.of[r])
+			smaller = true;
 	return smaller || q->period != q->own.workers;
 }
 
@@ -280,7 +281,8 @@ static struct space_amount measure_missing(struct shards *s)
 
 		for (enum resource r = 0; r < RESOURCE_COUNT; r++)
 			sum.of[r] += missing.of[r];
-		leads |= raft_role(replica_raft(s->base->own[i])) == RAFT_LEADER;
+		if (raft_role(replica_raft(s->base->own[i])) == RAFT_LEADER)
+			leads = true;
 	}
 	return leads ? sum : (struct space_amount) { 0 };
 }
@@ -307,7 +309,8 @@ void quota_refresh(struct shards *s)
 	q->extra = measure_missing(s);
 	q->is_active = q->smaller != 0;
 	for (enum resource r = 0; r < RESOURCE_COUNT; r++) {
-		q->is_active |= q->extra.of[r] != 0;
+		if (q->extra.of[r] != 0)
+			q->is_active = true;
 		q->extra.of[r] += limiting != 0 ? skew.of[r] : 0;
 	}
 	s->log->quota.extra = q->extra.of[RESOURCE_LOG];

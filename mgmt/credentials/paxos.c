@@ -63,7 +63,8 @@ uint32_t paxos_reachable(const struct paxos *s)
 	uint32_t nodes = 1u << s->node;
 
 	for (uint8_t n = 0; n < NODES_MAX; n++)
-		nodes |= (uint32_t)is_heard(s, n) << n;
+		if (is_heard(s, n))
+			nodes |= 1u << n;
 	return nodes;
 }
 
@@ -114,6 +115,7 @@ void paxos_accept(struct paxos *s, uint64_t ballot)
 
 void paxos_init(struct paxos *s, const struct paxos_kind *kind, uint8_t node, const uint8_t *seed)
 {
+	must(node < NODES_MAX); /* it makes this node's ballots unique */
 	s->kind = kind;
 	s->node = node;
 	memcpy(s->generator.seed, seed, sizeof(s->generator.seed));
@@ -125,6 +127,7 @@ bool paxos_begin(struct paxos *s, const struct key_cluster *cluster, uint64_t no
 	/* After a pause, the peers' silence was this process's own. */
 	bool first = s->now_ns == 0 || now_ns - s->now_ns >= PAXOS_QUIET_NS;
 
+	must(now_ns != 0); /* 0 stands for "never" */
 	s->cluster = *cluster;
 	s->now_ns = now_ns;
 	if (first)
@@ -178,9 +181,10 @@ static const uint8_t *open_message(const struct paxos *s, const struct key_mail 
 static const uint8_t *secret_for(const struct paxos *s, const struct paxos_peer *p)
 {
 	const struct credential *c = s->credential;
+	bool uses_previous = c->secret_count > 1 && p->state.digest != s->own.digest &&
+			     memcmp(p->secret, c->secret[1], sizeof(p->secret)) == 0;
 
-	return c->secret[c->secret_count > 1 && p->state.digest != s->own.digest &&
-			 memcmp(p->secret, c->secret[1], sizeof(p->secret)) == 0];
+	return uses_previous ? c->secret[1] : c->secret[0];
 }
 
 static void on_chunk(struct paxos *s, struct paxos_peer *p, const struct message *m, uint32_t bytes)
@@ -207,10 +211,13 @@ void paxos_receive(struct paxos *s, uint8_t from, const struct key_mail *mail)
 	const uint8_t *secret = s->cluster.peers >> from & 1 ? open_message(s, mail, &m) : NULL;
 	uint32_t bytes = mail->bytes - SEAL_BYTES - (uint32_t)HEADER_BYTES;
 
-	if (!secret || m.from != from || m.to != s->node ||
-	    (m.instance == p->instance && m.stamp <= p->stamp))
+	if (!secret || m.from != from || m.to != s->node)
 		return;
-	p->due |= m.instance != p->instance || (m.flags & MESSAGE_ASK);
+	/* A duplicate or overtaken message must not replace the sender's newer state. */
+	if (m.instance == p->instance && m.stamp <= p->stamp)
+		return;
+	if (m.instance != p->instance || (m.flags & MESSAGE_ASK))
+		p->due = true;
 	p->instance = m.instance;
 	p->stamp = m.stamp;
 	memcpy(p->secret, secret, sizeof(p->secret));
@@ -224,7 +231,8 @@ void paxos_receive(struct paxos *s, uint8_t from, const struct key_mail *mail)
 	p->unsaved = m.flags & MESSAGE_UNSAVED;
 	p->wants = m.wanted_digest == s->own.digest && m.wanted_offset < s->own.text_bytes;
 	p->wanted_offset = m.wanted_offset;
-	p->due |= p->wants;
+	if (p->wants)
+		p->due = true;
 	if (p->wants || (m.flags & MESSAGE_CHUNK))
 		s->busy_until_ns = s->now_ns + PAXOS_HEARTBEAT_NS;
 	promise(s, m.state.promised);
@@ -240,6 +248,7 @@ static uint32_t put_data(struct paxos *s, struct paxos_peer *p, struct message *
 	uint32_t bytes = 0;
 
 	if (p->wants) {
+		must(p->wanted_offset < s->own.text_bytes); /* a new text cancels the requests */
 		p->wants = false;
 		m->flags |= MESSAGE_CHUNK;
 		m->offset = p->wanted_offset;
@@ -273,6 +282,7 @@ bool paxos_output(struct paxos *s, uint8_t to, struct key_mail *ret_mail)
 		m.wanted_offset = s->fetch.bytes;
 	}
 	bytes = (uint32_t)HEADER_BYTES + put_data(s, p, &m);
+	must(bytes <= sizeof(m));
 	*ret_mail = (struct key_mail) { .bytes = bytes + SEAL_BYTES };
 	crypto_generate(&s->generator, ret_mail->data, SALT_BYTES);
 	memcpy(ret_mail->data + SALT_BYTES, &m, bytes);
@@ -338,6 +348,7 @@ bool paxos_run_round(struct paxos *s, bool proposal)
 	uint16_t jitter;
 
 	if (s->ballot != 0 && s->ballot == s->own.promised && s->ballot > s->own.accepted) {
+		/* A majority must have promised, and hold no newer text than this node. */
 		if (s->unsaved || !paxos_is_quorum(s, votes_for(s, s->ballot, false)))
 			return false;
 		paxos_accept(s, s->ballot);
@@ -345,10 +356,14 @@ bool paxos_run_round(struct paxos *s, bool proposal)
 	}
 	if (!proposal && (s->committed || s->now_ns - s->changed_ns < PAXOS_QUIET_NS))
 		return false;
+	/* A round cannot succeed without a majority, or while this node lacks the newest text. */
+	if (!paxos_is_quorum(s, paxos_reachable(s)) || s->fetch.digest != 0)
+		return false;
 	/* Another node's round gets time to finish. */
-	if (s->now_ns < s->round_ns || !paxos_is_quorum(s, paxos_reachable(s)) ||
-	    s->fetch.digest != 0 ||
-	    (s->own.promised > s->own.accepted && s->now_ns - s->changed_ns < PAXOS_QUIET_NS))
+	bool is_round_open =
+		s->own.promised > s->own.accepted && s->now_ns - s->changed_ns < PAXOS_QUIET_NS;
+
+	if (is_round_open || s->now_ns < s->round_ns)
 		return false;
 	crypto_generate(&s->generator, &jitter, sizeof(jitter));
 	s->round_ns = s->now_ns + jitter % 200 * NSEC_PER_MSEC;
@@ -366,9 +381,10 @@ static void renew_lease(struct paxos *s, uint32_t confirming)
 	s->peer[s->node].confirmed_ns = s->now_ns;
 	for (uint8_t n = 0; n < NODES_MAX; n++) {
 		struct paxos_peer *p = &s->peer[n];
+		bool may_have_forgotten = p->unsaved && s->kind->may_forget;
+		bool has_newer = p->state.digest != s->own.digest && outranks(&p->state, &s->own);
 
-		if (p->speaks && !(p->unsaved && s->kind->may_forget) &&
-		    (p->state.digest == s->own.digest || !outranks(&p->state, &s->own)))
+		if (p->speaks && !may_have_forgotten && !has_newer)
 			p->confirmed_ns = max_u64(p->confirmed_ns, p->echo_ns);
 		if (confirming >> n & 1)
 			p->confirmed_ns = s->now_ns;
@@ -378,7 +394,8 @@ static void renew_lease(struct paxos *s, uint32_t confirming)
 		uint32_t nodes = 0;
 
 		for (uint8_t other = 0; other < NODES_MAX; other++)
-			nodes |= (uint32_t)(s->peer[other].confirmed_ns >= at_ns) << other;
+			if (s->peer[other].confirmed_ns >= at_ns)
+				nodes |= 1u << other;
 		if (at_ns != 0 && paxos_is_quorum(s, nodes))
 			s->current_until_ns = max_u64(s->current_until_ns, at_ns + PAXOS_LEASE_NS);
 	}

@@ -322,7 +322,8 @@ static bool write_files(struct node *node, bool changed)
 	struct node_keys *k = node->keys;
 	struct problem p;
 
-	k->publish |= changed;
+	if (changed)
+		k->publish = true;
 	if (k->publish && is_due(k, &k->publishing))
 		k->publish = !attempted(k, &k->publishing, publish_credential(node, &p), &p);
 	if (changed)
@@ -529,7 +530,8 @@ void node_keys_watch(struct node *node)
 	pthread_mutex_unlock(&k->mutex);
 
 	saved = write_files(node, changed);
-	k->status.unsaved &= k->saving.failing;
+	if (!k->saving.failing) /* the status reports only a failure to save */
+		k->status.unsaved = false;
 
 	pthread_mutex_lock(&k->mutex);
 	/* The lease thread may have promised or accepted more during the write. */

@@ -172,7 +172,8 @@ static void on_state(struct recorder *r, const struct cairn_event *e)
 	if (e->kind != CAIRN_EVENT_PUT)
 		record = (struct backup_record) { BACKUP_DELETED, record.key_bytes,
 						  .key = record.key };
-	r->cut.is_empty &= is_heartbeat(r, &record);
+	if (!is_heartbeat(r, &record))
+		r->cut.is_empty = false;
 	int rc = r->changes.writer.written > r->changes_bytes_max
 			 ? -ENOSPC
 			 : backup_add(&r->changes.writer, &record);
@@ -199,7 +200,7 @@ static uint64_t description_stamp(struct recorder *r)
 	if (stamp != r->description_stamp)
 		r->settled_ms = clock_now_ms() + SETTLE_MS;
 	r->description_stamp = stamp;
-	return stamp << 1 | (clock_now_ms() < r->settled_ms);
+	return stamp << 1 | (clock_now_ms() < r->settled_ms ? 1 : 0);
 }
 
 /* The encrypted delta needs as much space again. */
@@ -274,7 +275,8 @@ static void start_upload(struct recorder *r)
 	};
 	choose_segment(r, &r->upload.delta);
 	r->upload.updates_barrier = r->origin->knows_barriers && !r->has_updated_barrier;
-	r->has_updated_barrier |= r->upload.updates_barrier;
+	if (r->upload.updates_barrier)
+		r->has_updated_barrier = true;
 	r->changes = (struct backup_merge) { 0 };
 }
 
@@ -287,7 +289,8 @@ static void on_cut(struct recorder *r, const struct watch_cut_result *result)
 	c->to = result->number;
 	c->time_ms = backup_clock_ms();
 	c->keys_crc = description_stamp(r);
-	c->is_empty &= c->keys_crc == r->shared.keys_crc;
+	if (c->keys_crc != r->shared.keys_crc) /* a new description needs a delta too */
+		c->is_empty = false;
 	c->is_first = c->from > r->shared.current;
 	c->history = c->is_first ? random_id() : r->shared.history;
 	if (!c->is_empty && recording_accepts(&r->shared, c))
@@ -356,13 +359,16 @@ static void advance(struct recorder *r)
 	bool is_crowded = watch_cut_names(w) > r->names_max / 4;
 	uint64_t now_ms = clock_now_ms();
 	bool is_mark_due = watch_cut_names(w) > 1 && now_ms >= r->mark_ms + MARK_MS;
+	bool wants_mark = may_mark && (is_crowded || is_mark_due);
+	/* The owner starts the next cut only when it has published the previous one. */
+	bool may_cut = is_owner(r) && r->cut.to == 0;
+	bool wants_cut = may_cut && (is_crowded || is_cut_due(r, now_ms));
 
-	if (watch_cut_from(w) == UINT64_MAX || (may_mark && (is_crowded || is_mark_due))) {
+	if (watch_cut_from(w) == UINT64_MAX || wants_mark) {
 		watch_cut_mark(w);
 		r->mark_ms = now_ms;
 		r->is_syncing = true;
-	} else if (is_cutting(r) ||
-		   (is_owner(r) && r->cut.to == 0 && (is_crowded || is_cut_due(r, now_ms)))) {
+	} else if (is_cutting(r) || wants_cut) {
 		attempt_cut(r);
 	}
 }

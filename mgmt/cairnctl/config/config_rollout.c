@@ -48,8 +48,10 @@ bool config_rollout_is_node(const json_t *status, const char *name)
 	const json_t *node = json_object_get(status, CTL_FIELD_NODE);
 	uint64_t id;
 
-	return node && (strcmp(ask_text(node, "name", ""), name) == 0 ||
-			(args_u64(name, &id) && id == ask_node_id(status)));
+	if (!node)
+		return false;
+	return strcmp(ask_text(node, "name", ""), name) == 0 ||
+	       (args_u64(name, &id) && id == ask_node_id(status));
 }
 
 static bool needs(const struct target *t, const char *action)
@@ -108,7 +110,8 @@ static int choose_targets(struct rollout *o)
 			own[n] = NULL; /* it belongs to another cluster */
 		if (json_is_null(json_array_get(o->settings, n)))
 			own[n] = NULL;
-		o->absent |= (uint32_t)(!only && member && !own[n]) << n;
+		if (!only && member && !own[n])
+			o->absent |= 1u << n;
 		if (own[n])
 			json_array_append(r->lock.sockets, json_object_get(own[n], "socket"));
 		if (!own[n] || (only ? !config_rollout_is_node(own[n], only) : r->plan && !member))
@@ -120,9 +123,11 @@ static int choose_targets(struct rollout *o)
 		};
 		count++;
 	}
-	if (count == 0 && only && r->plan && !members_find(r->plan, only))
+	if (count > 0)
+		return CTL_EXIT_OK;
+	if (only && r->plan && !members_find(r->plan, only))
 		return members_fail(r->plan, only);
-	return count > 0 ? CTL_EXIT_OK : only ? fail_unreachable(only) : ask_fail_silent(o->call);
+	return only ? fail_unreachable(only) : ask_fail_silent(o->call);
 }
 
 /* Changes the shared configuration through the node that supplied the plan. */
@@ -139,14 +144,16 @@ static int share(const json_t *plan, json_t *request)
 /* The other nodes must validate the settings, so they must be a majority. */
 static int check_absent(const struct rollout *o)
 {
+	must(o->absent != 0);
 	const json_t *plan = o->restart.plan;
 	const char *node = members_name(plan, (uint64_t)__builtin_ctz(o->absent)), *name;
 	bool is_minority = 2 * (size_t)__builtin_popcount(o->absent) <
 			   json_array_size(json_object_get(plan, CTL_FIELD_MEMBERS));
+	bool can_share = json_object_get(plan, SHARED_FIELD) && args_option(o->call, "hosts");
+	bool can_be_queued = o->tls || (is_minority && json_object_size(o->settings) > 0);
 	json_t *value;
 
-	if (!json_object_get(plan, SHARED_FIELD) || !args_option(o->call, "hosts") ||
-	    !(o->tls || (is_minority && json_object_size(o->settings) > 0)))
+	if (!can_share || !can_be_queued)
 		return fail_unreachable(node);
 	json_object_foreach(o->settings, name, value)
 	{
@@ -328,6 +335,11 @@ static bool must_match(const char *name)
 	return false;
 }
 
+static bool must_differ(const char *name)
+{
+	return strcmp(name, "node.name") == 0 || strcmp(name, "net.address") == 0;
+}
+
 /* A node that differs from the others, such as one that has just joined, may catch up alone. */
 static bool is_in_effect_elsewhere(const struct rollout *o, const struct target *t,
 				   const char *name)
@@ -378,8 +390,7 @@ static int check_scope(const struct rollout *o, const struct target *t)
 					   "the same on every node" UNCHANGED,
 					   name, ask_text(change, "from", "?"),
 					   ask_text(change, "to", "?"), t->name);
-		if (!one && json_is_string(json_object_get(o->settings, name)) &&
-		    (strcmp(name, "node.name") == 0 || strcmp(name, "net.address") == 0))
+		if (!one && json_is_string(json_object_get(o->settings, name)) && must_differ(name))
 			return output_fail(CTL_EXIT_USAGE, ERROR_CONFIG_WRONG_SCOPE,
 					   "select one node with --node",
 					   "%s must be different on every node" UNCHANGED, name);
@@ -413,10 +424,12 @@ static int check_drivers(const struct rollout *o)
 
 	for (const struct target *t = o->node; t < o->node + NODES_MAX; t++) {
 		/* A node that already has the value, or that runs an older release, may use it. */
-		any_used |= t->plan && !json_object_get(t->plan, "drivers");
+		if (t->plan && !json_object_get(t->plan, "drivers"))
+			any_used = true;
 		json_object_foreach(json_object_get(t->plan, "drivers"), name, used)
 		{
-			any_used |= json_is_true(used);
+			if (json_is_true(used))
+				any_used = true;
 			if (!json_is_true(json_object_get(drivers, name)))
 				json_object_set(drivers, name, used);
 		}
@@ -453,7 +466,8 @@ static void warn_of_dropped_addresses(const struct rollout *o)
 		bool is_kept = false;
 
 		for (const char *n = next; *(n += strspn(n, "\", ")); n += strcspn(n, "\", "))
-			is_kept |= strncmp(n, at, (size_t)name_bytes + 1) == 0;
+			if (strncmp(n, at, (size_t)name_bytes + 1) == 0)
+				is_kept = true;
 		if (!is_kept)
 			output_note(
 				"warning: this removes the address %.*s; to keep it, list all "
@@ -505,6 +519,7 @@ static int show_plan(const struct rollout *o)
 
 static int begin(struct rollout *o, struct target *t)
 {
+	must(t->plan); /* no node changes before it has validated the settings */
 	char error[HTTP_CLIENT_ERROR_BYTES] = "";
 	int rc = renew_lock(o);
 	json_t *body = rc ? NULL : post(o, t, needs(t, "restart") ? "restart" : "reload", error);
@@ -537,7 +552,8 @@ static int finish(struct rollout *o, const struct target *t)
 		rc = output_fail(CTL_EXIT_UNKNOWN, ERROR_ROLLOUT_STOPPED, "run the command again",
 				 "stopped at %s, whose cairnd restarted and may have rolled back",
 				 t->name);
-	o->changed += !rc;
+	if (!rc)
+		o->changed++;
 	json_decref(trial);
 	return rc;
 }
@@ -554,6 +570,13 @@ static int restart_with_settings(struct restart *r, uint64_t node)
 	struct rollout *o = (struct rollout *)r;
 
 	return change_one(o, &o->node[node]);
+}
+
+static bool is_restarting(const json_t *status)
+{
+	return members_state_is(status, CTL_STATE_STOPPING) ||
+	       members_state_is(status, CTL_STATE_STARTING) ||
+	       members_state_is(status, CTL_STATE_RECOVERING);
 }
 
 /* Waits until a node that was down has read its log, so that a repeated failure is reported. */
@@ -573,10 +596,7 @@ static int await_start(struct rollout *o, const struct target *t)
 				status = answer;
 		}
 		const char *state = ask_text(status, CTL_FIELD_STATE, ASK_UNREACHABLE);
-		bool starting = strcmp(state, ASK_UNREACHABLE) == 0 ||
-				members_state_is(status, CTL_STATE_STOPPING) ||
-				members_state_is(status, CTL_STATE_STARTING) ||
-				members_state_is(status, CTL_STATE_RECOVERING);
+		bool starting = strcmp(state, ASK_UNREACHABLE) == 0 || is_restarting(status);
 
 		if (members_state_is(status, CTL_STATE_FAILED) ||
 		    (starting && !waiter_pause(&waiter)))
@@ -616,7 +636,8 @@ static uint32_t to_restart(const struct rollout *o)
 	uint32_t nodes = 0;
 
 	for (uint32_t n = 0; n < NODES_MAX; n++)
-		nodes |= (uint32_t)needs_restart(&o->node[n]) << n;
+		if (needs_restart(&o->node[n]))
+			nodes |= 1u << n;
 	return nodes;
 }
 
@@ -655,13 +676,18 @@ static uint32_t find_unhealthy(const struct rollout *o)
 static int prepare_restarts(struct rollout *o)
 {
 	struct restart *r = &o->restart;
-	uint32_t down = 0, starting = 0, unhealthy = 0;
+	uint32_t down = 0, unhealthy = 0;
+	bool starting = false;
 
 	for (uint32_t n = 0; n < NODES_MAX; n++) {
 		const struct target *t = &o->node[n];
 
-		down |= (uint32_t)(needs_restart(t) && is_down(t)) << n;
-		starting |= (down >> n & 1) && !members_state_is(t->status, CTL_STATE_STOPPED);
+		if (!needs_restart(t) || !is_down(t))
+			continue;
+		down |= 1u << n;
+		/* A node that was stopped stays stopped, so there is nothing to wait for. */
+		if (!members_state_is(t->status, CTL_STATE_STOPPED))
+			starting = true;
 	}
 	int rc = change_together(o, down);
 

@@ -71,8 +71,10 @@ static bool is_name(const char *name)
 	size_t bytes = strspn(name,
 			      "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ"
 			      "0123456789-_.");
+	bool has_valid_length = bytes > 0 && bytes <= NAME_BYTES_MAX;
 
-	return bytes > 0 && bytes <= NAME_BYTES_MAX && !name[bytes] && !strchr("-.", name[0]);
+	/* The name must not look like a hidden file or an option. */
+	return has_valid_length && !name[bytes] && !strchr("-.", name[0]);
 }
 
 int context_check_name(const char *name)
@@ -126,19 +128,22 @@ const char *context_candidate(void)
 	return read_name("candidate");
 }
 
+/* SSH must not read the host as an option, and --hosts must not split it. */
+static bool is_host(const char *host)
+{
+	return host[0] && host[0] != '-' && !strpbrk(host, ", \t\r\n");
+}
+
 bool context_is_valid(const json_t *context)
 {
 	const json_t *nodes = json_object_get(context, "nodes");
-	bool valid = strcmp(ask_text(context, "schema", ""), CONTEXT_SCHEMA) == 0 &&
-		     ask_text(context, "cluster", "")[0] && json_array_size(nodes) > 0 &&
-		     json_array_size(nodes) <= NODES_MAX;
+	bool has_schema = strcmp(ask_text(context, "schema", ""), CONTEXT_SCHEMA) == 0;
+	bool has_nodes = json_array_size(nodes) > 0 && json_array_size(nodes) <= NODES_MAX;
 
-	for (size_t i = 0; i < json_array_size(nodes); i++) {
-		const char *host = ask_text(json_array_get(nodes, i), "host", "");
-
-		valid &= host[0] && host[0] != '-' && !strpbrk(host, ", \t\r\n");
-	}
-	return valid;
+	for (size_t i = 0; i < json_array_size(nodes); i++)
+		if (!is_host(ask_text(json_array_get(nodes, i), "host", "")))
+			return false;
+	return has_schema && has_nodes && ask_text(context, "cluster", "")[0];
 }
 
 static json_t *read_context(const char *name)
@@ -364,10 +369,10 @@ void context_learn(json_t *context, const char *host, const json_t *status)
 
 	for (size_t i = json_array_size(nodes); i-- > 0;) {
 		json_t *entry = json_array_get(nodes, i);
+		bool is_replaced = members_number(entry) == node ||
+				   strcmp(ask_text(entry, "host", ""), host) == 0;
 
-		if (members_number(entry) == node ||
-		    strcmp(ask_text(entry, "host", ""), host) == 0 ||
-		    (current && !follow_member(context, entry, status)))
+		if (is_replaced || (current && !follow_member(context, entry, status)))
 			json_array_remove(nodes, i);
 	}
 	context_add(context, node, name, host);

@@ -55,10 +55,12 @@ static bool is_good_choice(const struct ctl_call *call, const json_t *status)
 {
 	const json_t *own = members_at(status, ask_node_id(status));
 
-	return json_is_true(json_object_get(status, CTL_FIELD_HEALTHY)) &&
-	       members_state_is(own, CTL_STATE_SERVING) &&
-	       !(is_about_members(call) && call->argument_count > 0 &&
-		 members_find(status, call->argument[0]) == own);
+	if (!json_is_true(json_object_get(status, CTL_FIELD_HEALTHY)) ||
+	    !members_state_is(own, CTL_STATE_SERVING))
+		return false;
+	bool names_member = is_about_members(call) && call->argument_count > 0;
+
+	return !names_member || members_find(status, call->argument[0]) != own;
 }
 
 static void note_unknown_members(const json_t *context, const json_t *status)

@@ -45,11 +45,16 @@ static bool accepts(const struct ctl_call *call, const char *name)
 	return false;
 }
 
+static bool asks_for_static_metrics(const struct ctl_call *call)
+{
+	return args_option(call, "list") || args_option(call, "alerts") ||
+	       args_option(call, "dashboard");
+}
+
 static bool is_offline(const struct ctl_call *call)
 {
 	if (args_is_command(call, "metrics"))
-		return call->argument_count > 0 || args_option(call, "list") ||
-		       args_option(call, "alerts") || args_option(call, "dashboard");
+		return call->argument_count > 0 || asks_for_static_metrics(call);
 	if (args_is_command(call, "backups list") || args_is_command(call, "backups verify"))
 		return call->argument_count > 0;
 	return args_is_command(call, "hosted export") && args_option(call, "backup");
@@ -59,8 +64,9 @@ static enum target_need need_of(const struct ctl_call *call)
 {
 	if (is_offline(call) || is_in(call, "system "))
 		return NEED_NOTHING;
-	if (accepts(call, "endpoints") || args_is_command(call, "kv endpoints") ||
-	    (is_in(call, "bench ") && !accepts(call, "hosts")))
+	bool is_client_bench = is_in(call, "bench ") && !accepts(call, "hosts");
+
+	if (accepts(call, "endpoints") || args_is_command(call, "kv endpoints") || is_client_bench)
 		return NEED_ENDPOINTS;
 	if (accepts(call, "hosts"))
 		return NEED_ALL_HOSTS;
@@ -90,8 +96,9 @@ static bool can_use(const struct ctl_call *call, const struct source *s)
 {
 	if (s->kind == SOURCE_ENDPOINTS)
 		return need_of(call) == NEED_ENDPOINTS;
-	return s->kind != SOURCE_HOST || call->command->effect != CTL_HERE ||
-	       args_is_command(call, "node add") || args_is_command(call, "node replace");
+	bool adds_node = args_is_command(call, "node add") || args_is_command(call, "node replace");
+
+	return s->kind != SOURCE_HOST || call->command->effect != CTL_HERE || adds_node;
 }
 
 /* ---- sources --------------------------------------------------------------------------------- */
@@ -138,8 +145,10 @@ static bool has_node(const struct ctl_call *call)
 {
 	struct local_node_diagnosis unused;
 
-	return json_array_size(pool_keep(ask_host_sockets())) > 0 || local_node_diagnose(&unused) ||
-	       (accepts(call, "file") && access(KEY_FILE_DEFAULT, F_OK) == 0);
+	if (json_array_size(pool_keep(ask_host_sockets())) > 0 || local_node_diagnose(&unused))
+		return true;
+	/* A command that can work on the key file needs no daemon. */
+	return accepts(call, "file") && access(KEY_FILE_DEFAULT, F_OK) == 0;
 }
 
 /* A command from another machine is meant for this machine's node, whatever its user has set up. */
@@ -240,8 +249,10 @@ static const char *removal(const struct source *s)
  */
 static bool is_overridden(const struct source *other, const struct source *chosen)
 {
-	return chosen->origin == SOURCE_BY_VARIABLE && chosen->kind != SOURCE_ENDPOINTS &&
-	       (other->kind == SOURCE_NODE || other->kind == SOURCE_CONTEXT);
+	bool is_own_variable =
+		chosen->origin == SOURCE_BY_VARIABLE && chosen->kind != SOURCE_ENDPOINTS;
+
+	return is_own_variable && (other->kind == SOURCE_NODE || other->kind == SOURCE_CONTEXT);
 }
 
 static struct source *find_conflict(struct sources *s, struct source *chosen)
@@ -250,12 +261,18 @@ static struct source *find_conflict(struct sources *s, struct source *chosen)
 		if (other == chosen || is_overridden(other, chosen))
 			continue;
 		enum source_verdict verdict = source_compare(chosen, other);
+		bool may_be_other_host = verdict != SOURCE_SAME && other->kind == SOURCE_HOST;
 
 		if (verdict == SOURCE_DIFFERENT || verdict == SOURCE_FIRST_UNKNOWN ||
-		    (verdict != SOURCE_SAME && other->kind == SOURCE_HOST))
+		    may_be_other_host)
 			return other;
 	}
 	return NULL;
+}
+
+static bool can_ask_user(void)
+{
+	return user_is_terminal(STDIN_FILENO) && user_is_terminal(STDERR_FILENO);
 }
 
 static bool is_confirmed(const struct ctl_call *call, const struct source *chosen,
@@ -263,7 +280,7 @@ static bool is_confirmed(const struct ctl_call *call, const struct source *chose
 {
 	char line[8];
 
-	if (!user_is_terminal(STDIN_FILENO) || !user_is_terminal(STDERR_FILENO))
+	if (!can_ask_user())
 		return false;
 	output_note("'%s' will change %s, not %s", call->command->path, source_describe(chosen),
 		    source_describe(other));
@@ -347,6 +364,13 @@ static bool is_self_sufficient(const struct source *s)
 	return s->kind == SOURCE_NONE || s->kind == SOURCE_HOST || s->kind == SOURCE_ENDPOINTS;
 }
 
+static bool is_access_denied(const struct source *s)
+{
+	if (s->kind == SOURCE_NODE)
+		return access_error_is_denied(NULL);
+	return s->kind == SOURCE_SOCKET && access_error_is_denied(s->value);
+}
+
 static int resolve_here(const struct ctl_call *call, bool is_explicit, struct target *t)
 {
 	struct source *chosen = &t->source;
@@ -364,8 +388,7 @@ static int resolve_here(const struct ctl_call *call, bool is_explicit, struct ta
 			CTL_EXIT_NOT_FOUND, ERROR_LAB_NOT_FOUND,
 			"run cairnctl lab up, or pass --context local for this machine's node",
 			"there is no lab in '%s'", s.lab);
-	if ((chosen->kind == SOURCE_NODE && access_error_is_denied(NULL)) ||
-	    (chosen->kind == SOURCE_SOCKET && access_error_is_denied(chosen->value)))
+	if (is_access_denied(chosen))
 		return access_error_fail_denied();
 	exclude_others(&s, chosen);
 	return CTL_EXIT_OK;
@@ -398,14 +421,25 @@ static int check_new_lab(const struct ctl_call *call)
 	return rc;
 }
 
+static bool will_ask_for_confirmation(const struct ctl_call *call)
+{
+	return accepts(call, "yes") && !args_option(call, "yes") && can_ask_user();
+}
+
+static bool is_worth_naming(const struct target *t)
+{
+	return t->source.kind != SOURCE_NONE && !t->was_named;
+}
+
 int target_resolve(const struct ctl_call *call, struct target *ret_target)
 {
 	const char *context = user_is_remote() ? NULL : args_option(call, "context");
 	struct target t = { .need = need_of(call) };
 	bool is_explicit = read_option(call, &t.source);
+	bool needs_no_context = t.need == NEED_NOTHING || is_explicit;
 	int rc = CTL_EXIT_OK;
 
-	if (context && (t.need == NEED_NOTHING || is_explicit) && t.source.kind != SOURCE_HOST)
+	if (context && needs_no_context && t.source.kind != SOURCE_HOST)
 		return output_fail(CTL_EXIT_USAGE, ERROR_CONTEXT_INVALID, "omit --context",
 				   t.need == NEED_NOTHING
 					   ? "'%s' does not use --context"
@@ -420,7 +454,9 @@ int target_resolve(const struct ctl_call *call, struct target *ret_target)
 	/* Options such as --socket refer to the machine on which the command runs. */
 	if (is_explicit && !user_is_remote() && remote_host(call))
 		t.source = (struct source) { .kind = SOURCE_HOST, .value = remote_host(call) };
-	if (!is_explicit && !user_is_remote() && (context || variable(SOURCE_CONTEXT))) {
+	bool names_context = context || variable(SOURCE_CONTEXT);
+
+	if (!is_explicit && !user_is_remote() && names_context) {
 		t.source = context ? apply_context(context, SOURCE_BY_OPTION)
 				   : apply_context(variable(SOURCE_CONTEXT), SOURCE_BY_VARIABLE);
 		is_explicit = true;
@@ -430,9 +466,7 @@ int target_resolve(const struct ctl_call *call, struct target *ret_target)
 	if (rc)
 		return rc;
 	/* The command is about to ask for confirmation, possibly on another machine. */
-	if (!t.was_named && t.source.kind != SOURCE_NONE && !user_is_remote() &&
-	    accepts(call, "yes") && !args_option(call, "yes") && user_is_terminal(STDIN_FILENO) &&
-	    user_is_terminal(STDERR_FILENO)) {
+	if (is_worth_naming(&t) && !user_is_remote() && will_ask_for_confirmation(call)) {
 		output_note("target: %s", source_describe(&t.source));
 		t.was_named = true;
 	}
@@ -442,8 +476,11 @@ int target_resolve(const struct ctl_call *call, struct target *ret_target)
 
 int target_conclude(const struct ctl_call *call, const struct target *target, int code)
 {
-	if ((code == CTL_EXIT_USAGE || code == CTL_EXIT_DENIED || code == CTL_EXIT_CONFLICT) &&
-	    target->source.kind != SOURCE_NONE && !target->was_named && is_destructive(call))
+	bool was_refused =
+		code == CTL_EXIT_USAGE || code == CTL_EXIT_DENIED || code == CTL_EXIT_CONFLICT;
+
+	/* A refusal may mean that the command reached another cluster than the user intended. */
+	if (was_refused && is_worth_naming(target) && is_destructive(call))
 		output_note("  target: %s", source_describe(&target->source));
 	return code;
 }

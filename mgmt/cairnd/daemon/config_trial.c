@@ -35,8 +35,9 @@ static void activate(struct daemon *d)
 	struct config_trial *t = &d->trial;
 	const struct supervisor *s = &d->supervisor;
 	uint64_t now_ns = daemon_now_ns();
-	bool stopped = s->state == SUPERVISOR_STOPPED || d->deferred == DAEMON_STOP ||
-		       (s->state == SUPERVISOR_STOPPING && !s->start_again);
+	bool is_stopping = s->state == SUPERVISOR_STOPPING && !s->start_again;
+	/* A change of settings never starts a node that the operator has stopped. */
+	bool stopped = s->state == SUPERVISOR_STOPPED || d->deferred == DAEMON_STOP || is_stopping;
 
 	t->old_dataplane = s->pid;
 	t->old_gateway = d->redis.supervisor.pid;
@@ -63,6 +64,7 @@ static void revert(struct daemon *d)
 	struct problem p;
 	int rc = config_file_open(&f, d->config.file, &p);
 
+	must(t->phase != CONFIG_TRIAL_REVERTING); /* there is only one previous file */
 	if (rc == 0)
 		rc = config_file_restore(&f, &p);
 	if (rc == 0) {
@@ -87,6 +89,8 @@ static void commit(struct daemon *d)
 	struct config_file f;
 	int rc = config_file_open(&f, d->config.file, &t->failure);
 
+	must(t->phase == CONFIG_TRIAL_TRYING);
+	must(!t->needs_confirmation); /* an unconfirmed change may have cut the machine off */
 	if (rc == 0)
 		rc = config_file_end_trial(&f, false, &t->failure);
 	config_file_close(&f);
@@ -128,19 +132,26 @@ void config_trial_resume(struct daemon *d)
 	if (t->failure.id == PROBLEM_NONE)
 		return;
 	/* A process that this cairnd has started already uses the restored file. */
-	t->dataplane &= d->supervisor.attached;
-	t->gateway &= d->redis.supervisor.attached;
+	if (!d->supervisor.attached)
+		t->dataplane = false;
+	if (!d->redis.supervisor.attached)
+		t->gateway = false;
 	revert(d);
+}
+
+/* Returns whether the process is down and will not restart by itself. */
+static bool stays_down(const struct supervisor *s)
+{
+	return s->state == SUPERVISOR_STOPPED || s->state == SUPERVISOR_FAILED;
 }
 
 bool config_trial_is_down(const struct daemon *d)
 {
 	const struct supervisor *s = &d->supervisor;
+	bool keeps_crashing = s->quick_deaths >= DEATHS_MAX && s->failure.id != PROBLEM_NONE &&
+			      !d->redis.node_serves;
 
-	return s->state == SUPERVISOR_STOPPED || s->state == SUPERVISOR_FAILED ||
-	       d->small.id != PROBLEM_NONE ||
-	       (s->quick_deaths >= DEATHS_MAX && s->failure.id != PROBLEM_NONE &&
-		!d->redis.node_serves);
+	return stays_down(s) || d->small.id != PROBLEM_NONE || keeps_crashing;
 }
 
 int config_trial_begin(struct daemon *d, const struct config_file *f, const char *text,
@@ -203,8 +214,12 @@ static const struct problem *find_failure(const struct daemon *d)
 			return find_crash(&d->hosted.host[i].supervisor);
 	if (!t->gateway)
 		return NULL;
-	if (is_new(&r->supervisor, t->old_gateway) && r->pid == r->supervisor.pid &&
-	    (r->trouble.id == PROBLEM_REDIS_LISTEN || r->trouble.id == PROBLEM_REDIS_CERTIFICATE))
+	/* The old gateway's report says nothing about the new settings. */
+	bool is_new_report = is_new(&r->supervisor, t->old_gateway) && r->pid == r->supervisor.pid;
+	bool cannot_listen =
+		r->trouble.id == PROBLEM_REDIS_LISTEN || r->trouble.id == PROBLEM_REDIS_CERTIFICATE;
+
+	if (is_new_report && cannot_listen)
 		return &r->trouble;
 	return find_crash(&r->supervisor);
 }
@@ -225,10 +240,11 @@ static bool gateway_works(const struct daemon *d)
 static bool dataplane_works(const struct daemon *d, const struct api_view *view)
 {
 	const char *state = api_state(view);
+	bool is_not_meant_to_serve =
+		strcmp(state, CTL_NODE_LEARNER) == 0 || strcmp(state, CTL_NODE_DRAINED) == 0;
 
 	return is_new(&d->supervisor, d->trial.old_dataplane) &&
-	       (api_healthy(view) || strcmp(state, CTL_NODE_LEARNER) == 0 ||
-		strcmp(state, CTL_NODE_DRAINED) == 0);
+	       (api_healthy(view) || is_not_meant_to_serve);
 }
 
 /* The hosts restart for these settings, so the next node must wait until they are ready again. */
@@ -266,13 +282,15 @@ static bool has_settled(struct daemon *d, const struct api_view *view)
 {
 	struct config_trial *t = &d->trial;
 	bool restarted = t->dataplane || t->phase == CONFIG_TRIAL_REVERTING;
+	/* A new process may fail soon after its start, whereas a reload has an immediate result. */
+	bool needs_time = restarted || t->gateway || t->hosted;
 
 	if (find_missing(d, view))
 		t->working_since_ns = 0;
 	else if (t->working_since_ns == 0)
 		t->working_since_ns = view->now_ns;
-	return t->working_since_ns != 0 && (view->now_ns - t->working_since_ns >= SETTLE_NS ||
-					    !(restarted || t->gateway || t->hosted));
+	return t->working_since_ns != 0 &&
+	       (view->now_ns - t->working_since_ns >= SETTLE_NS || !needs_time);
 }
 
 bool config_trial_is_unconfirmed(const struct config_trial *t)
@@ -319,8 +337,7 @@ void config_trial_poll(struct daemon *d, const struct api_view *view)
 		break;
 	case CONFIG_TRIAL_REVERTING:
 		if (has_settled(d, view) || view->now_ns >= t->deadline_ns ||
-		    d->supervisor.state == SUPERVISOR_STOPPED ||
-		    d->supervisor.state == SUPERVISOR_FAILED)
+		    stays_down(&d->supervisor))
 			t->phase = CONFIG_TRIAL_IDLE;
 		break;
 	}

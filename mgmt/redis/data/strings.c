@@ -87,6 +87,11 @@ void strings_getex(struct call *c)
 
 /* ---- writing ---- */
 
+static bool compares_value(enum condition condition)
+{
+	return condition == IF_EQUAL || condition == IF_NOT_EQUAL;
+}
+
 static enum condition condition_of(struct text word)
 {
 	static const char *const words[] = { "nx", "xx", "ifeq", "ifne" };
@@ -105,11 +110,15 @@ static bool set_options(struct call *c, struct set *s)
 	for (uint32_t i = 3; i < c->argc; i++) {
 		enum condition condition = condition_of(c->argv[i]);
 		bool more = i + 1 < c->argc, timed = unit.expiry != CAIRN_EXPIRY_CLEAR;
+		/* A command may repeat its condition, but may not have two different ones. */
+		bool is_compatible = s->condition == ALWAYS || s->condition == condition;
+		bool lacks_operand = compares_value(condition) && !more;
 
-		if (condition != ALWAYS && (s->condition == ALWAYS || s->condition == condition) &&
-		    (condition < IF_EQUAL || more)) {
+		if (condition != ALWAYS && is_compatible && !lacks_operand) {
 			s->condition = condition;
-			s->compare = c->argv[i += condition >= IF_EQUAL];
+			if (compares_value(condition))
+				i++;
+			s->compare = c->argv[i];
 		} else if (text_is(c->argv[i], "get")) {
 			s->get = true;
 		} else if (!timed && text_is(c->argv[i], "keepttl")) {
@@ -143,10 +152,11 @@ static bool holds(struct item *i, enum condition condition, struct text compare)
 static void set(struct call *c, const struct set *s, struct text value)
 {
 	struct item *i = call_item(c, 0);
+	/* Without these options, SET replaces a key of any type without reading its value. */
+	bool needs_value = s->get || compares_value(s->condition);
 	struct text old;
 
-	if (!call_fits(c, value.bytes) ||
-	    ((s->get || s->condition >= IF_EQUAL) && !call_value(c, 0, ITEM_STRING, &old)))
+	if (!call_fits(c, value.bytes) || (needs_value && !call_value(c, 0, ITEM_STRING, &old)))
 		return;
 	bool allowed = holds(i, s->condition, s->compare);
 
@@ -225,7 +235,7 @@ void strings_delex(struct call *c)
 
 	if (call_is(c, "delifeq"))
 		condition = IF_EQUAL;
-	if (c->argc > 2 && condition < IF_EQUAL) {
+	if (c->argc > 2 && !compares_value(condition)) {
 		reply_error(c->reply, REPLY_SYNTAX);
 		return;
 	}
@@ -280,7 +290,9 @@ bool strings_delta(const struct text *argv, uint32_t argc, int64_t *ret_delta)
 	bool down = text_lower(argv[0].data[0]) == 'd';
 	int64_t delta = 1;
 
-	if (argc == 3 && (!text_integer(argv[2], &delta) || (down && delta == INT64_MIN)))
+	if (argc == 3 && !text_integer(argv[2], &delta))
+		return false;
+	if (down && delta == INT64_MIN) /* its negation would overflow */
 		return false;
 	*ret_delta = down ? -delta : delta;
 	return true;

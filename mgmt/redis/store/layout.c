@@ -64,9 +64,10 @@ bool layout_key(struct text name, struct key *ret_key)
 
 	if (text_begins(name, text_of(LAYOUT_OWN))) {
 		key.text = text_from(name, sizeof(LAYOUT_OWN) - 1);
-		if (!memchr(key.text.data, '/', key.text.bytes) ||
-		    !text_integer(text_split(&key.text, '/'), &db) || db < 0 ||
-		    db >= CALL_DATABASES)
+		bool has_number = memchr(key.text.data, '/', key.text.bytes) &&
+				  text_integer(text_split(&key.text, '/'), &db);
+
+		if (!has_number || db < 0 || db >= CALL_DATABASES)
 			return false;
 		key.db = (uint8_t)db;
 		if (!is_marked(key))
@@ -96,10 +97,12 @@ struct text layout_encode(const struct item *i, struct text name, bool timed, st
 	 * large.
 	 */
 	size_t most = timed ? CAIRN_EDIT_BYTES_MAX - name.bytes : CAIRN_VALUE_BYTES_MAX;
+	bool needs_padding = i->value.bytes > most && i->value.bytes <= CAIRN_VALUE_BYTES_MAX;
+	/* A string that starts with the mark needs a header, or it would be decoded as one. */
+	bool is_plain_string =
+		i->type == ITEM_STRING && !text_begins(i->value, text_of(VALUE_MARK));
 
-	if (i->type == ITEM_STRING && key.bytes == 0 &&
-	    !text_begins(i->value, text_of(VALUE_MARK)) &&
-	    (i->value.bytes <= most || i->value.bytes > CAIRN_VALUE_BYTES_MAX))
+	if (is_plain_string && key.bytes == 0 && !needs_padding)
 		return i->value;
 	uint8_t *head = buffer_reserve(buf, HEAD_BYTES + key.bytes + i->value.bytes);
 

@@ -98,6 +98,7 @@ void queue_free_all(struct queues *all)
 
 static void release_large(struct queue *q)
 {
+	must_dbg(q->all->large_bytes >= q->large_bytes);
 	q->all->large_bytes -= q->large_bytes;
 	q->large_bytes = 0;
 }
@@ -196,8 +197,10 @@ static struct job *take_first(struct queue *q)
 	if (!q->first)
 		q->end = &q->first;
 	q->count--;
-	q->taken -= q->taken > 0;
-	q->one_by_one -= q->one_by_one > 0;
+	if (q->taken > 0)
+		q->taken--;
+	if (q->one_by_one > 0)
+		q->one_by_one--;
 	q->began_ns = 0;
 	return j;
 }
@@ -211,6 +214,8 @@ static void finish_first(struct queue *q, enum outcome outcome)
 
 static void destroy(struct queue *q)
 {
+	must_dbg(!q->first);
+	must_dbg(!q->hold);
 	table_remove(&q->all->by_name, &q->entry);
 	pool_give(&q->all->pool, q, sizeof(*q) + q->entry.name.bytes);
 }
@@ -253,6 +258,8 @@ void queue_release(struct queue_hold *hold)
 /* Complete the current batch. Then pause or reschedule the queue, or free it if it is empty. */
 static void finish(struct queue *q, enum outcome outcome)
 {
+	must_dbg(q->taken <= q->count);
+	/* A job that wrote nothing has certainly had no effect, so its client may retry. */
 	while (q->taken > 0)
 		finish_first(q, outcome == OUTCOME_UNKNOWN && !q->first->wrote ? OUTCOME_BUSY
 									       : outcome);
@@ -279,8 +286,10 @@ static void give_up(struct queue *q, enum outcome outcome)
 		finish(q, outcome);
 		return;
 	}
+	/* Only the batch in flight can still take effect, and only if its outcome is unknown. */
 	for (uint32_t i = 0; j; i++, j = j->next)
-		j->wrote &= i < q->taken && outcome == OUTCOME_UNKNOWN;
+		if (i >= q->taken || outcome != OUTCOME_UNKNOWN)
+			j->wrote = false;
 	q->taken = q->count;
 	finish(q, outcome);
 }
@@ -304,7 +313,9 @@ static void failed(struct queue *q, enum cairn_status status)
 		release_large(q);
 		alarm_set(q->all->alarms, &q->pause, PAUSE_NS);
 	} else if (outcome_is_retryable(outcome) || outcome == OUTCOME_UNKNOWN) {
-		q->all->count.unknown += outcome == OUTCOME_UNKNOWN;
+		/* An unknown write is never retried, because it could then take effect twice. */
+		if (outcome == OUTCOME_UNKNOWN)
+			q->all->count.unknown++;
 		q->all->failed_ns = q->all->alarms->now_ns;
 		give_up(q, outcome);
 	} else if (q->taken > 1) {
@@ -348,6 +359,7 @@ static uint64_t time_left_ns(struct queue *q)
 static void submit(struct queue *q, struct cairn_op *op,
 		   void (*done)(struct backend_waiter *w, const struct cairn_result *result))
 {
+	must_dbg(!q->txn); /* a queue has one operation in flight */
 	op->key = (struct cairn_bytes) { q->name, q->entry.name.bytes };
 	op->timeout_ns = time_left_ns(q);
 	q->waiter.done = done;
@@ -359,6 +371,7 @@ static struct queue *answered(struct backend_waiter *w, enum cairn_status status
 {
 	struct queue *q = CONTAINER(w, struct queue, waiter);
 
+	must_dbg(q->all->active > 0);
 	q->all->active--;
 	margin_release(&q->all->margin, &q->claim);
 	if (status == CAIRN_OK || status == CAIRN_NOT_FOUND || status == CAIRN_CONFLICT)
@@ -403,10 +416,12 @@ static void read_done(struct backend_waiter *w, const struct cairn_result *resul
 	struct item item;
 
 	q->buf = NULL;
-	all->small_reads += !w->is_urgent;
-	if (!w->is_urgent &&
-	    (result->status == CAIRN_TOO_LARGE || result->value_bytes > CAIRN_VALUE_BYTES_MAX))
-		all->small_reads = 0;
+	if (!w->is_urgent) {
+		bool is_large = result->status == CAIRN_TOO_LARGE ||
+				result->value_bytes > CAIRN_VALUE_BYTES_MAX;
+
+		all->small_reads = is_large ? 0 : all->small_reads + 1;
+	}
 	if (result->status == CAIRN_OK) {
 		item_init(&item);
 		item.known = result->kind == CAIRN_GET ? ITEM_VALUE : ITEM_EXPIRY;
@@ -465,8 +480,10 @@ static void written(struct queue *q, struct cairn_version version)
 	struct job *j = q->first, *last = j;
 
 	for (uint32_t i = 0; i < q->taken; i++, j = j->next) {
-		q->all->count.changes += j->wrote;
-		last = j->wrote ? j : last;
+		if (j->wrote) {
+			q->all->count.changes++;
+			last = j;
+		}
 	}
 	last->version = version;
 	finish(q, OUTCOME_OK);
@@ -494,11 +511,14 @@ static void write_done(struct backend_waiter *w, const struct cairn_result *resu
 {
 	struct queue *q = answered(w, result->status);
 	bool refused = result->status == CAIRN_CONFLICT || result->status == CAIRN_NOT_FOUND;
+	bool guessed_wrongly = refused && q->relied == ITEM_EXISTENCE;
 
+	/* An unconditional write is refused only if it has no effect, as on an absent key. */
 	if (result->status == CAIRN_OK || (refused && q->relied == ITEM_NOTHING)) {
 		written(q, result->version);
-	} else if (refused && q->relied == ITEM_EXISTENCE && (has_time(q) || !q->contended)) {
-		q->contended |= !has_time(q);
+	} else if (guessed_wrongly && (has_time(q) || !q->contended)) {
+		if (!has_time(q))
+			q->contended = true;		   /* so that this retry is the last */
 		run_known(q, ITEM_EXISTENCE, !q->existed); /* equivalent to a read */
 	} else if (refused && (has_time(q) || has_lost_slowly(q))) {
 		q->all->count.conflicts++;
@@ -535,8 +555,11 @@ static struct cairn_op edit_for(const struct item *i)
 							 : CAIRN_IF_VERSION;
 	if (op.guard == CAIRN_IF_VERSION)
 		op.expected = i->version;
-	if (op.expiry == CAIRN_EXPIRY_KEEP &&
-	    (op.guard == CAIRN_IF_ABSENT || (op.guard == CAIRN_IF_VERSION && i->left_ms == 0)))
+	bool has_no_ttl =
+		op.guard == CAIRN_IF_ABSENT || (op.guard == CAIRN_IF_VERSION && i->left_ms == 0);
+
+	/* If the guard proves that there is no TTL to keep, the write may not need an EDIT. */
+	if (op.expiry == CAIRN_EXPIRY_KEEP && has_no_ttl)
 		op.expiry = CAIRN_EXPIRY_CLEAR;
 	return op;
 }
@@ -681,6 +704,16 @@ static bool may_follow(const struct job *j, const struct item *item)
 	return !(j->needs_version && item->changes > 0) && item->deadline.expiry != CAIRN_EXPIRY_AT;
 }
 
+static bool relies_on_guess(const struct item *item)
+{
+	return item->relied > item->known;
+}
+
+static bool is_batch_full(const struct item *item, size_t reply_bytes)
+{
+	return reply_bytes >= QUEUE_BATCH_BYTES_MAX || item->work >= QUEUE_BATCH_WORK_MAX;
+}
+
 /*
  * Run the batch. Outside a transaction, leading read-only jobs that relied on no guess complete
  * immediately. Returns the number of jobs up to the last one that wrote a value, or 0.
@@ -691,8 +724,7 @@ static uint32_t run_jobs(struct queue *q, struct item *item)
 	uint32_t count = 0, with_value = 0;
 	size_t bytes = 0;
 
-	while (count < q->taken && bytes < QUEUE_BATCH_BYTES_MAX &&
-	       item->work < QUEUE_BATCH_WORK_MAX && may_follow(j, item)) {
+	while (count < q->taken && !is_batch_full(item, bytes) && may_follow(j, item)) {
 		struct job *next = j->next;
 		uint32_t changes = item->changes;
 		struct text key = item->key;
@@ -703,7 +735,9 @@ static uint32_t run_jobs(struct queue *q, struct item *item)
 		j->wrote = item->changes != changes;
 		if (item->relied == ITEM_VALUE && item->known != ITEM_VALUE)
 			return 0;
-		if (count == 0 && !j->wrote && item->relied <= item->known && !q->txn) {
+		bool is_certain_read = !j->wrote && !relies_on_guess(item);
+
+		if (count == 0 && is_certain_read && !q->txn) {
 			item->relied = ITEM_NOTHING;
 			item->key = key;
 			finish_first(q, OUTCOME_OK);
@@ -717,30 +751,44 @@ static uint32_t run_jobs(struct queue *q, struct item *item)
 	return with_value;
 }
 
+static bool changes_only_expiry(struct item *item)
+{
+	return item_differs(item) && !item->new_value && item_type(item) != ITEM_NONE;
+}
+
+/* A write on the condition of a contended key's version would probably be refused. */
+static bool should_avoid_race(const struct queue *q, const struct item *item, bool differs)
+{
+	bool will_write = differs || (relies_on_guess(item) && q->first->may_write);
+
+	return item->relied > ITEM_EXISTENCE && will_write && needs_txn(q);
+}
+
 /* Run the batch, then read, write or finish as it requires. Frees the item. */
 static void run(struct queue *q, struct item *item)
 {
 	size_t old_bytes = item->value.bytes;
 	uint32_t with_value = run_jobs(q, item);
+	bool may_be_new = !item->existed || item->known == ITEM_NOTHING;
 
 	/* WATCH must notice a key that the batch creates and deletes, so that takes two writes. */
-	if (with_value != 0 && !item->exists && (!item->existed || item->known == ITEM_NOTHING)) {
+	if (with_value != 0 && !item->exists && may_be_new) {
 		item_free(item);
 		q->limit = with_value;
 		begin(q);
 		return;
 	}
-	if (q->rewrites && item_differs(item) && !item->new_value && item_type(item) != ITEM_NONE)
+	if (q->rewrites && changes_only_expiry(item))
 		item->new_value = true;
 	bool differs = item_differs(item);
 	/* If one job does both, only a transaction can leave a tombstone for the absent key. */
 	bool needs_tombstone = item->new_value && !item->exists && !item->existed;
+	/* A write's guard verifies a guess about the key's existence without a read. */
+	bool write_verifies_guess = item->relied == ITEM_EXISTENCE && differs;
 
-	if ((needs_tombstone && may_transact(q)) ||
-	    (item->relied > ITEM_EXISTENCE &&
-	     (differs || (item->relied > item->known && q->first->may_write)) && needs_txn(q)))
+	if ((needs_tombstone && may_transact(q)) || should_avoid_race(q, item, differs))
 		transact(q);
-	else if (item->relied > item->known && !(item->relied == ITEM_EXISTENCE && differs))
+	else if (relies_on_guess(item) && !write_verifies_guess)
 		read_item(q, item->relied);
 	else if (!differs)
 		finish(q, OUTCOME_OK);
@@ -795,10 +843,9 @@ static void txn_answered(struct backend_waiter *w, const struct cairn_result *re
 static bool needs_txn(const struct queue *q)
 {
 	const struct queue_contended *slot = contended_slot(q);
+	bool was_contended = slot->hash == q->entry.hash && q->all->alarms->now_ns < slot->until_ns;
 
-	return may_transact(q) &&
-	       (q->conflicts >= CONFLICTS_MAX ||
-		(slot->hash == q->entry.hash && q->all->alarms->now_ns < slot->until_ns));
+	return may_transact(q) && (q->conflicts >= CONFLICTS_MAX || was_contended);
 }
 
 static void transact(struct queue *q)
@@ -834,6 +881,8 @@ static void begin(struct queue *q)
 {
 	struct item item;
 
+	must_dbg(q->first != NULL);
+	must_dbg(!q->txn);
 	q->taken = min_u32(q->count, q->one_by_one ? 1 : QUEUE_BATCH_JOBS_MAX);
 	if (q->limit != 0)
 		q->taken = min_u32(q->taken, q->limit);

@@ -28,7 +28,8 @@ bool watch_cut_keeps(struct watch *w, struct cairn_bytes name)
 		return false;
 	if (w->key_count < w->config.cut_names_max)
 		return true;
-	w->gaps += !w->cut.has_dropped;
+	if (!w->cut.has_dropped)
+		w->gaps++;
 	w->cut.has_dropped = true;
 	return false;
 }

@@ -40,14 +40,21 @@ static size_t unread_bytes(const struct connection *c)
 	return c->owner && c->unread_bytes ? c->unread_bytes(c->owner) : 0;
 }
 
+static bool may_write(const struct request *r)
+{
+	return r->command && (command_writes(r->command) || r->command->serve == transaction_exec);
+}
+
 void pipeline_note_failure(const struct request *r)
 {
 	struct connection *c = r->connection;
 	const struct gateway *g = c->gateway;
 
-	if (!outcome_is_timeout(r->outcome) || g->settings.by_key ||
-	    (r->outcome == OUTCOME_SKIPPED && c->pipeline.is_broken) || !r->command ||
-	    (!command_writes(r->command) && r->command->serve != transaction_exec))
+	/* Only a missing write breaks the order, and "by-key" promises no order between keys. */
+	if (!outcome_is_timeout(r->outcome) || !may_write(r) || g->settings.by_key)
+		return;
+	/* A write that was refused because of the break must not prolong it. */
+	if (r->outcome == OUTCOME_SKIPPED && c->pipeline.is_broken)
 		return;
 	c->pipeline.is_broken = true;
 	c->pipeline.skips_waiting = true;
@@ -60,10 +67,11 @@ static bool has_recovered(const struct connection *c)
 {
 	const struct gateway *g = c->gateway;
 	size_t backlog = c->in.bytes - c->in_at + (c->next ? c->next->query_bytes : 0);
+	bool is_past_break = c->received_bytes - backlog >= c->pipeline.broken_bytes;
 
-	return (backlog == 0 && unread_bytes(c) == 0) ||
-	       (c->received_bytes - backlog >= c->pipeline.broken_bytes &&
-		g->alarms.now_ns - c->pipeline.broken_ns > g->queues.timeout_ns);
+	if (backlog == 0 && unread_bytes(c) == 0)
+		return true;
+	return is_past_break && g->alarms.now_ns - c->pipeline.broken_ns > g->queues.timeout_ns;
 }
 
 bool pipeline_skips(const struct request *r)
@@ -89,8 +97,9 @@ void pipeline_add(struct request *r)
 	struct pipeline *p = &c->pipeline;
 	enum pipeline_lane lane = lane_of(r);
 
-	if (p->waiting)
+	if (p->waiting) /* requests start in their order of arrival */
 		return;
+	/* A key's queue keeps its jobs in order, so writes to one key may overlap. */
 	p->one_queue =
 		c->first == r ? lane == PIPELINE_QUEUES : p->one_queue && share_queue(c->first, r);
 	if (p->one_queue && lane == PIPELINE_ALONE)
@@ -106,6 +115,7 @@ static struct request *take(struct pipeline *p, uint32_t count)
 {
 	struct request *first = p->waiting;
 
+	must_dbg(first != NULL);
 	for (uint32_t i = 0; p->waiting && (i < count || p->waiting->done); i++)
 		p->waiting = p->waiting->next;
 	return first;
@@ -123,10 +133,14 @@ static uint32_t group_size(const struct request *first)
 		count++;
 		if (is_read(r)) {
 			read_keys += r->key_count;
-			steps += !share_queue(last, r);
+			if (!share_queue(last, r))
+				steps++;
 		} else {
 			read_keys = 0;
-			steps += is_queued(r) ? !share_queue(last, r) : STEPS_MAX;
+			if (!is_queued(r))
+				steps += STEPS_MAX;
+			else if (!share_queue(last, r))
+				steps++;
 			size = steps > STEPS_MAX ? count : 0;
 		}
 		last = r;
@@ -157,7 +171,8 @@ static bool start_mixed_reads(struct pipeline *p)
 	uint32_t count = 0, changes = 0;
 
 	for (const struct request *r = p->waiting; r && !r->done && is_read(r); r = r->next) {
-		changes += lane_of(r) != lane;
+		if (lane_of(r) != lane)
+			changes++;
 		lane = lane_of(r);
 		count++;
 	}
