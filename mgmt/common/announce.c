@@ -93,8 +93,9 @@ static struct config_endpoint find_interface_address(bool allow_ipv6)
 
 		if (!e.is_ipv6 && host_routes_is_service(e.ip))
 			continue;
-		if (is_remote(&e) && !is_link_local &&
-		    (!is_remote(&best) || (best.is_ipv6 && !e.is_ipv6)))
+		bool is_better = !is_remote(&best) || (best.is_ipv6 && !e.is_ipv6);
+
+		if (is_remote(&e) && !is_link_local && is_better)
 			best = e;
 	}
 	freeifaddrs(all);
@@ -105,10 +106,11 @@ static struct config_endpoint find_own_address(const struct config *c, struct co
 {
 	const struct config_endpoint *control = &c->control_listen;
 	const struct config_endpoint data = { .ip = c->net_address.ip };
+	bool accepts_control_family = at.is_ipv6 || !control->is_ipv6;
 
 	if (config_endpoint_is_host(&at))
 		return at;
-	if (control->port != 0 && is_remote(control) && (at.is_ipv6 || !control->is_ipv6))
+	if (control->port != 0 && is_remote(control) && accepts_control_family)
 		return *control;
 	if (config_is_udp(c) && is_remote(&data))
 		return data;

@@ -20,8 +20,9 @@ static void visit_address(const struct nlmsghdr *m, void *context)
 	const struct ifa_cacheinfo *lifetime =
 		netlink_attribute(m, sizeof(*address), IFA_CACHEINFO, sizeof(*lifetime));
 	bool is_brief = lifetime && lifetime->ifa_valid <= HOST_ROUTES_SERVICE_LIFETIME_S;
+	bool is_wanted = ip && ntohl(*ip) == s->ip;
 
-	if (ip && ntohl(*ip) == s->ip && address->ifa_prefixlen == 32 && is_brief)
+	if (is_wanted && address->ifa_prefixlen == 32 && is_brief)
 		s->result = true;
 }
 

@@ -17,10 +17,13 @@ static const struct backup_file *find_last_legacy(const struct backup_catalog *c
 {
 	const struct backup_file *last = NULL;
 
-	for (const struct backup_file *f = c->files; f < c->files + c->count; f++)
-		if (f->is_legacy && f->kind == BACKUP_FULL && f->cluster == cluster &&
-		    (!last || f->named_s >= last->named_s))
+	for (const struct backup_file *f = c->files; f < c->files + c->count; f++) {
+		bool is_legacy_full =
+			f->is_legacy && f->kind == BACKUP_FULL && f->cluster == cluster;
+
+		if (is_legacy_full && (!last || f->named_s >= last->named_s))
 			last = f;
+	}
 	return last;
 }
 
@@ -45,9 +48,9 @@ static void put(struct backup_store *s, uint64_t cluster, uint64_t next_ms)
 		return;
 	for (size_t i = 0; i < s->segment_count; i++) {
 		struct backup_segment *g = &s->segments[i];
+		bool starts_history = i == 0 || g[-1].history != g->history;
 
-		g->is_wanted = g->cluster == cluster && g->history != 0 &&
-			       (i == 0 || g[-1].history != g->history);
+		g->is_wanted = g->cluster == cluster && g->history != 0 && starts_history;
 	}
 	if (backup_store_list_deltas(s) != CTL_EXIT_OK)
 		return;
@@ -89,14 +92,17 @@ void backup_barrier_update(const struct backup_store *listed, uint64_t cluster, 
 
 		if (barrier.cluster != cluster)
 			continue;
-		is_blocked |= last && barrier.named_s > last->named_s;
+		if (last && barrier.named_s > last->named_s)
+			is_blocked = true;
 		barrier.is_obsolete = true;
 		if (!last)
 			backup_store_add(&s, barrier);
 	}
+	bool is_unprotected = last && !is_blocked;
+
 	if (s.catalog.count != 0)
 		(void)backup_store_delete_obsolete(&s);
-	else if (last && !is_blocked && (next_ms != 0 || has_hidden_files(listed, cluster)))
+	else if (is_unprotected && (next_ms != 0 || has_hidden_files(listed, cluster)))
 		put(&s, cluster, next_ms);
 	backup_store_free(&s);
 }

@@ -267,9 +267,13 @@ static int check_missing_node(const struct extend *e)
 	const char *purpose = ask_text(e->host.facts, "purpose", NULL);
 	const json_t *settings = json_object_get(e->host.facts, "settings");
 
-	if (!e->old || members_find(e->status, e->old) ||
-	    strcmp(e->old, plan_text(settings, "node.name", "")) == 0 ||
-	    strcmp(e->old, pool_text("%" PRIu64, ask_number(e->host.facts, "node"))) == 0)
+	if (!e->old || members_find(e->status, e->old))
+		return CTL_EXIT_OK;
+	bool names_host =
+		strcmp(e->old, plan_text(settings, "node.name", "")) == 0 ||
+		strcmp(e->old, pool_text("%" PRIu64, ask_number(e->host.facts, "node"))) == 0;
+
+	if (names_host)
 		return CTL_EXIT_OK;
 	if (!purpose && are_all_heard(e)) {
 		output_note(

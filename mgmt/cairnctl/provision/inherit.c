@@ -213,11 +213,16 @@ int inherit_settings(const struct fleet_host *model, const struct fleet_host *ho
 /* The cluster itself distributes the TLS files, and the other commands choose these per node. */
 static bool is_copied(const struct fleet_host *host, const char *name)
 {
-	return !is_omitted(host, name) && !is_tuning(name) &&
-	       !string_starts_with(name, "redis.tls_") && strcmp(name, "net.device") != 0 &&
-	       strcmp(name, "net.address") != 0 && strcmp(name, "cluster.keys") != 0 &&
-	       !(host->witness &&
-		 (strcmp(name, "storage.wal_bytes") == 0 || strcmp(name, "cpu.workers") == 0));
+	bool is_per_node = strcmp(name, "net.device") == 0 || strcmp(name, "net.address") == 0 ||
+			   strcmp(name, "cluster.keys") == 0;
+	bool sizes_data_node =
+		strcmp(name, "storage.wal_bytes") == 0 || strcmp(name, "cpu.workers") == 0;
+
+	if (is_omitted(host, name) || is_tuning(name))
+		return false;
+	if (is_per_node || string_starts_with(name, "redis.tls_"))
+		return false;
+	return !(host->witness && sizes_data_node);
 }
 
 json_t *inherit_changes(const struct fleet_host *model, const json_t *current,

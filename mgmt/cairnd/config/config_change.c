@@ -206,6 +206,13 @@ int config_change_check_unprivileged(const json_t *changes, const json_t *reques
 	return 0;
 }
 
+static bool is_own_tcp_port(const struct config *c, uint16_t port)
+{
+	bool is_redis_port = port == c->redis_listen.port || port == c->redis_tls_listen.port;
+
+	return is_redis_port || port == c->metrics_listen.port || config_is_cluster_port(c, port);
+}
+
 static int check_port(const char *name, const struct config_endpoint *at, int type,
 		      const struct config *from, struct problem *p)
 {
@@ -215,10 +222,7 @@ static int check_port(const char *name, const struct config_endpoint *at, int ty
 		return 0;
 	int fd = config_endpoint_bind(at, type), error = errno;
 	bool own = type == SOCK_DGRAM ? at->port == from->control_listen.port
-				      : at->port == from->metrics_listen.port ||
-						at->port == from->redis_listen.port ||
-						at->port == from->redis_tls_listen.port ||
-						config_is_cluster_port(from, at->port);
+				      : is_own_tcp_port(from, at->port);
 
 	if (fd >= 0)
 		close(fd);

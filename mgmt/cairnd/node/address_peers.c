@@ -7,9 +7,9 @@
 static bool is_running_peer(const struct api_view *view, uint8_t node)
 {
 	bool is_data = view->service && view->service->state.node[node].want == WANT_DATA;
+	bool is_running = view->monitor && view->monitor->node[node].incarnation != 0;
 
-	return is_data && node != view->config->node_id && view->monitor &&
-	       view->monitor->node[node].incarnation != 0;
+	return is_data && is_running && node != view->config->node_id;
 }
 
 struct address_peers address_peers_poll(const struct api_view *view,

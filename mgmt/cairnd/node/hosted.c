@@ -318,11 +318,11 @@ static void survey(struct hosted *h, const struct api_view *view)
 static bool is_port_taken(const struct config *c, uint16_t port)
 {
 	struct config_endpoint at = hosted_listen_address(c, port);
+	bool is_redis_port = port == c->redis_listen.port || port == c->redis_tls_listen.port;
 
 	if (port == 0)
 		return false;
-	if (port == c->redis_listen.port || port == c->redis_tls_listen.port ||
-	    port == c->metrics_listen.port || config_is_cluster_port(c, port))
+	if (is_redis_port || port == c->metrics_listen.port || config_is_cluster_port(c, port))
 		return true;
 	int fd = config_endpoint_bind(&at, SOCK_STREAM);
 
@@ -334,9 +334,10 @@ static bool is_port_taken(const struct config *c, uint16_t port)
 static bool overlaps_range(const struct config_endpoint *at, struct config_endpoint listener,
 			   uint64_t first, uint64_t count)
 {
+	bool is_in_range = first != 0 && at->port >= first && at->port < first + count;
+
 	listener.port = at->port;
-	return first != 0 && at->port >= first && at->port < first + count &&
-	       config_endpoint_overlap(at, &listener);
+	return is_in_range && config_endpoint_overlap(at, &listener);
 }
 
 const char *hosted_port_rival(const struct config *c, uint16_t port)

@@ -100,8 +100,9 @@ void resources_check_pages(const char *root, const struct api_view *view, struct
 	uint64_t page_bytes = hugepage_default_bytes(root);
 	uint64_t own = pages_needed(view->config, page_bytes) * page_bytes;
 	uint64_t idle = machine_idle_huge_bytes(root);
+	bool has_own_pages = getenv(PAGES_VARIABLE) && view->region->memory_huge && own != 0;
 
-	if (getenv(PAGES_VARIABLE) && view->region->memory_huge && own != 0 && idle >= own)
+	if (has_own_pages && idle >= own)
 		problem_set(p, PROBLEM_PAGES_IDLE,
 			    "%" PRIu64
 			    " MiB of huge pages are reserved but unused, in addition to "

@@ -250,9 +250,11 @@ static bool is_allowed_in_state(struct request *r)
 
 bool request_is_allowed(struct request *r)
 {
-	return is_well_formed(r) && acl_allows(r) &&
-	       (!share_is_partial(&r->connection->share) || share_admits(r)) &&
-	       is_allowed_in_state(r);
+	if (!is_well_formed(r) || !acl_allows(r))
+		return false;
+	bool is_in_share = !share_is_partial(&r->connection->share) || share_admits(r);
+
+	return is_in_share && is_allowed_in_state(r);
 }
 
 /* ---- execution ---- */

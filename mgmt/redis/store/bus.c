@@ -284,13 +284,21 @@ static struct text sharded_part(struct text batch)
 	return text_of("");
 }
 
+/* Take a sharded message's position, and return true if it is at or before `offset`. */
+static bool take_position_until(struct text *sharded, size_t offset)
+{
+	struct text position;
+
+	return buffer_take_field(sharded, &position) && position.bytes == sizeof(uint32_t) &&
+	       load_u32(position.data) <= offset;
+}
+
 /* Deliver and remove the sharded messages that precede the ordinary one at `offset`. */
 static void deliver_sharded(struct bus *b, struct text *sharded, size_t offset)
 {
-	struct text rest = *sharded, position, channel, message;
+	struct text rest = *sharded, channel, message;
 
-	while (buffer_take_field(&rest, &position) && position.bytes == sizeof(uint32_t) &&
-	       load_u32(position.data) <= offset && buffer_take_field(&rest, &channel) &&
+	while (take_position_until(&rest, offset) && buffer_take_field(&rest, &channel) &&
 	       buffer_take_field(&rest, &message)) {
 		b->deliver(b, channel, message, true);
 		*sharded = rest;

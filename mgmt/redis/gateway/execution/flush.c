@@ -61,9 +61,10 @@ uint16_t flush_databases(const struct request *r)
 static bool covers_same_keys(const struct request *a, const struct request *b)
 {
 	const struct share *one = &a->connection->share, *other = &b->connection->share;
+	bool has_same_slots = one->first == other->first && one->end == other->end;
 
 	return flush_databases(a) == flush_databases(b) && request_user(a) == request_user(b) &&
-	       one->first == other->first && one->end == other->end;
+	       has_same_slots;
 }
 
 void flush_report(const struct request *r, const struct user *user)

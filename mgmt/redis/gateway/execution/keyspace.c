@@ -493,7 +493,9 @@ static bool parse_slot(struct request *r, int64_t *ret_slot, int64_t *ret_limit)
 
 	if (!text_integer(r->argv[2], ret_slot) || (lists && !text_integer(r->argv[3], ret_limit)))
 		return reply_error(&r->reply, REPLY_INTEGER);
-	return (*ret_slot >= 0 && *ret_slot < SLOT_COUNT && *ret_limit >= 0) ||
+	bool is_valid = *ret_slot >= 0 && *ret_slot < SLOT_COUNT && *ret_limit >= 0;
+
+	return is_valid ||
 	       reply_error(&r->reply, "ERR Invalid slot%s", lists ? " or number of keys" : "");
 }
 

@@ -301,6 +301,12 @@ static struct text take_bulk(struct text *rest)
 	return bulk;
 }
 
+static bool is_visible(const struct scope *s, struct text key)
+{
+	return share_has_key(&s->request->connection->share, key) &&
+	       user_may_use(s->user, key, false);
+}
+
 bool scope_keys(struct scope *s, uint8_t db, struct text pattern, struct buffer *out)
 {
 	struct text rest = buffer_text(&listing_of(s, db, pattern)->reply);
@@ -323,10 +329,10 @@ bool scope_keys(struct scope *s, uint8_t db, struct text pattern, struct buffer 
 	}
 	for (struct task_key *k = s->task->keys; k && k->item; k = k->next) {
 		struct scope_key *own = k->context;
+		bool is_unlisted_match =
+			!own->is_listed && k->key.db == db && text_matches(pattern, k->key.text);
 
-		if (!own->is_listed && k->key.db == db && text_matches(pattern, k->key.text) &&
-		    share_has_key(&s->request->connection->share, k->key.text) &&
-		    user_may_use(s->user, k->key.text, false) && item_exists(k->item, true)) {
+		if (is_unlisted_match && is_visible(s, k->key.text) && item_exists(k->item, true)) {
 			own->used_start = s->starts;
 			buffer_add_field(out, k->key.text);
 		}

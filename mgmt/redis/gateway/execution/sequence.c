@@ -91,6 +91,13 @@ static void published(struct request *r)
 	resume(s);
 }
 
+/* Take the command name, the channel and the payload of the next message. */
+static bool take_message(struct text *messages, struct text argv[3])
+{
+	return buffer_take_field(messages, &argv[0]) && buffer_take_field(messages, &argv[1]) &&
+	       buffer_take_field(messages, &argv[2]);
+}
+
 /* Publish the script's next messages, or finish the script. */
 static void publish(struct sequence *s)
 {
@@ -98,9 +105,7 @@ static void publish(struct sequence *s)
 	struct request *script = s->script;
 
 	while (s->pending < PUBLISH_WINDOW && script->outcome == OUTCOME_OK &&
-	       buffer_take_field(&s->messages, &argv[0]) &&
-	       buffer_take_field(&s->messages, &argv[1]) &&
-	       buffer_take_field(&s->messages, &argv[2])) {
+	       take_message(&s->messages, argv)) {
 		struct request *r = request_from_argv(script->connection, script->db, argv, 3);
 
 		r->owner = s;

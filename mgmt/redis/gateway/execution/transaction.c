@@ -55,6 +55,11 @@ void transaction_discard(struct request *r)
 	reply_ok(&r->reply);
 }
 
+static bool is_database(int64_t db)
+{
+	return db >= 0 && db < CALL_DATABASES;
+}
+
 bool transaction_add(struct request *r)
 {
 	struct transaction *t = transaction_of(r);
@@ -68,8 +73,10 @@ bool transaction_add(struct request *r)
 				   "ERR the transaction exceeds %zu bytes; queue fewer commands or "
 				   "raise [redis] query_bytes",
 				   bytes_max);
-	if (r->command->serve == basics_select && text_integer(r->argv[1], &db) && db >= 0 &&
-	    db < CALL_DATABASES && !share_is_partial(&r->connection->share))
+	bool selects =
+		r->command->serve == basics_select && !share_is_partial(&r->connection->share);
+
+	if (selects && text_integer(r->argv[1], &db) && is_database(db))
 		t->db = (uint8_t)db;
 	request_pack(r, &t->queued);
 	t->count++;
