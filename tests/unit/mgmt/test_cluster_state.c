@@ -64,18 +64,19 @@ static void observations_give_one_state(void **state)
 	.member_count = 3, .member = { { 0, MEMBER_ROLE_DATA, NODE_SERVING, false }, \
 				       { 1, MEMBER_ROLE_DATA, NODE_SERVING, full },  \
 				       { 2, MEMBER_ROLE_WITNESS, NODE_VOTING, false } }
-#define FIRST(own, seen, ...)                                                               \
-	{                                                                                   \
-		.state = NODE_##own, .cluster = CLUSTER_##seen, MEMBERS(false), __VA_ARGS__ \
+/* The variable arguments are the cluster state that the node reports, and any further fields. */
+#define FIRST(own, ...)                                                \
+	{                                                              \
+		.state = (own), MEMBERS(false), .cluster = __VA_ARGS__ \
 	}
-#define PEER(id, own, seen, ...)                                                          \
-	{                                                                                 \
-		.node = (id), .state = NODE_##own, .cluster = CLUSTER_##seen, __VA_ARGS__ \
+#define PEER(id, own, ...)                                           \
+	{                                                            \
+		.node = (id), .state = (own), .cluster = __VA_ARGS__ \
 	}
-#define FINE0  FIRST(SERVING, HEALTHY)
-#define FINE1  PEER(1, SERVING, HEALTHY)
-#define FINE2  PEER(2, VOTING, HEALTHY)
-#define SILENT PEER(NODES_MAX, SILENT, UNKNOWN)
+#define FINE0  FIRST(NODE_SERVING, CLUSTER_HEALTHY)
+#define FINE1  PEER(1, NODE_SERVING, CLUSTER_HEALTHY)
+#define FINE2  PEER(2, NODE_VOTING, CLUSTER_HEALTHY)
+#define SILENT PEER(NODES_MAX, NODE_SILENT, CLUSTER_UNKNOWN)
 
 static const struct row {
 	const char *name;
@@ -85,50 +86,58 @@ static const struct row {
 } rows[] = {
 	{ "all serve", CLUSTER_HEALTHY, 3, { FINE0, FINE1, FINE2 } },
 	{ "one node is queried", CLUSTER_HEALTHY, 1, { FINE0 } },
-	{ "a warning", CLUSTER_WARNINGS, 1, { FIRST(SERVING, HEALTHY, .has_warnings = true) } },
+	{ "a warning",
+	  CLUSTER_WARNINGS,
+	  1,
+	  { FIRST(NODE_SERVING, CLUSTER_HEALTHY, .has_warnings = true) } },
 	{ "a member's cairnd is silent", CLUSTER_WARNINGS, 3, { FINE0, FINE1, SILENT } },
 	{ "a former member is silent", CLUSTER_HEALTHY, 4, { FINE0, FINE1, FINE2, SILENT } },
 	{ "a removed node has a member's ID",
 	  CLUSTER_HEALTHY,
 	  3,
-	  { FINE0, PEER(1, REMOVED, UNKNOWN), FINE1 } },
+	  { FINE0, PEER(1, NODE_REMOVED, CLUSTER_UNKNOWN), FINE1 } },
 	{ "a node of another cluster has a member's ID",
 	  CLUSTER_WARNINGS,
 	  3,
-	  { FINE0, PEER(1, STOPPED, UNKNOWN, .is_of_other_cluster = true), FINE1 } },
+	  { FINE0, PEER(1, NODE_STOPPED, CLUSTER_UNKNOWN, .is_of_other_cluster = true), FINE1 } },
 	{ "a warning in a degraded cluster",
 	  CLUSTER_DEGRADED,
 	  1,
-	  { FIRST(SERVING, DEGRADED, .has_warnings = true) } },
-	{ "a witness has just stopped", CLUSTER_DEGRADED, 2, { FINE0, PEER(2, STOPPED, UNKNOWN) } },
+	  { FIRST(NODE_SERVING, CLUSTER_DEGRADED, .has_warnings = true) } },
+	{ "a witness has just stopped",
+	  CLUSTER_DEGRADED,
+	  2,
+	  { FINE0, PEER(2, NODE_STOPPED, CLUSTER_UNKNOWN) } },
 	{ "a node outside the cluster stopped",
 	  CLUSTER_HEALTHY,
 	  2,
-	  { FINE0, PEER(5, STOPPED, UNKNOWN) } },
+	  { FINE0, PEER(5, NODE_STOPPED, CLUSTER_UNKNOWN) } },
 	{ "a service has no owner",
 	  CLUSTER_DEGRADED,
 	  2,
-	  { FINE0, PEER(1, SERVING, HEALTHY, .lacks_service = true) } },
+	  { FINE0, PEER(1, NODE_SERVING, CLUSTER_HEALTHY, .lacks_service = true) } },
 	{ "a member has other keys",
 	  CLUSTER_DEGRADED,
 	  2,
-	  { FINE0, PEER(1, SERVING, DEGRADED, .keys_differ = true) } },
+	  { FINE0, PEER(1, NODE_SERVING, CLUSTER_DEGRADED, .keys_differ = true) } },
 	{ "replicas differ",
 	  CLUSTER_INCONSISTENT,
 	  2,
-	  { FIRST(SERVING, DEGRADED), PEER(1, SERVING, HEALTHY, .replicas_differ = true) } },
+	  { FIRST(NODE_SERVING, CLUSTER_DEGRADED),
+	    PEER(1, NODE_SERVING, CLUSTER_HEALTHY, .replicas_differ = true) } },
 	{ "a member is full, and replicas differ",
 	  CLUSTER_READ_ONLY,
 	  2,
-	  { FINE0, PEER(1, SERVING, HEALTHY, .is_full = true, .replicas_differ = true) } },
+	  { FINE0,
+	    PEER(1, NODE_SERVING, CLUSTER_HEALTHY, .is_full = true, .replicas_differ = true) } },
 	{ "a joining member's log has stalled",
 	  CLUSTER_READ_ONLY,
 	  2,
-	  { FINE0, PEER(1, JOINING, HEALTHY, .is_log_stalled = true) } },
+	  { FINE0, PEER(1, NODE_JOINING, CLUSTER_HEALTHY, .is_log_stalled = true) } },
 	{ "a full member has stopped",
 	  CLUSTER_DEGRADED,
 	  2,
-	  { FINE0, PEER(1, STOPPED, UNKNOWN, .is_full = true) } },
+	  { FINE0, PEER(1, NODE_STOPPED, CLUSTER_UNKNOWN, .is_full = true) } },
 	{ "a peer says that a member is full",
 	  CLUSTER_READ_ONLY,
 	  1,
@@ -137,34 +146,37 @@ static const struct row {
 	  CLUSTER_HEALTHY,
 	  2,
 	  { { .state = NODE_SERVING, .cluster = CLUSTER_HEALTHY, MEMBERS(true) }, FINE1 } },
-	{ "no majority", CLUSTER_NO_QUORUM, 2, { FIRST(WAITING, NO_QUORUM), FINE1 } },
+	{ "no majority", CLUSTER_NO_QUORUM, 2, { FIRST(NODE_WAITING, CLUSTER_NO_QUORUM), FINE1 } },
 	{ "only one node lacks a shard's leader",
 	  CLUSTER_DEGRADED,
 	  2,
-	  { FIRST(WAITING, NO_QUORUM, .has_quorum = true, .shard_count = 2), FINE1 } },
+	  { FIRST(NODE_WAITING, CLUSTER_NO_QUORUM, .has_quorum = true, .shard_count = 2), FINE1 } },
 	{ "no node knows a shard's leader",
 	  CLUSTER_NO_QUORUM,
 	  2,
-	  { FIRST(VOTING, DEGRADED, .shard_count = 2, .led_shards = 1),
-	    PEER(1, WAITING, DEGRADED, .led_shards = 1) } },
+	  { FIRST(NODE_VOTING, CLUSTER_DEGRADED, .shard_count = 2, .led_shards = 1),
+	    PEER(1, NODE_WAITING, CLUSTER_DEGRADED, .led_shards = 1) } },
 	{ "some node knows each shard's leader",
 	  CLUSTER_DEGRADED,
 	  2,
-	  { FIRST(VOTING, DEGRADED, .shard_count = 2, .led_shards = 1),
-	    PEER(1, WAITING, DEGRADED, .led_shards = 2) } },
+	  { FIRST(NODE_VOTING, CLUSTER_DEGRADED, .shard_count = 2, .led_shards = 1),
+	    PEER(1, NODE_WAITING, CLUSTER_DEGRADED, .led_shards = 2) } },
 	{ "a witness follows nobody",
 	  CLUSTER_HEALTHY,
 	  1,
-	  { FIRST(VOTING, HEALTHY, .shard_count = 2) } },
-	{ "the only queried node joins", CLUSTER_NOT_IN_SERVICE, 1, { FIRST(JOINING, DEGRADED) } },
+	  { FIRST(NODE_VOTING, CLUSTER_HEALTHY, .shard_count = 2) } },
+	{ "the only queried node joins",
+	  CLUSTER_NOT_IN_SERVICE,
+	  1,
+	  { FIRST(NODE_JOINING, CLUSTER_DEGRADED) } },
 	{ "the only queried node waits for a restart",
 	  CLUSTER_RECOVERING,
 	  1,
-	  { FIRST(WAITING, RECOVERING) } },
+	  { FIRST(NODE_WAITING, CLUSTER_RECOVERING) } },
 	{ "the only queried node was removed",
 	  CLUSTER_NOT_IN_SERVICE,
 	  1,
-	  { FIRST(REMOVED, NO_QUORUM) } },
+	  { FIRST(NODE_REMOVED, CLUSTER_NO_QUORUM) } },
 };
 
 static void reports_give_one_state(void **state)
