@@ -67,7 +67,8 @@ int cluster_init(const struct ctl_call *call)
 		rc = restore_key_file(config, ask_text(backup.description, "keys", NULL));
 	if (rc)
 		return rc;
-	backup_promise_resume(backup.description, NULL);
+	if (args_option(call, "for-backup"))
+		backup_promise_resume(backup.description, NULL);
 	snprintf(above, sizeof(above), "%" PRIu64, backup.versions_above);
 	if (backup.versions_above != 0) {
 		argv[n++] = "--versions-above";

@@ -20,7 +20,8 @@ def reformat(lab, node, shards, *args):
     config.write_text(re.sub(r"(shards|workers) = \d+", rf"\1 = {shards}", config.read_text()))
     shutil.rmtree(home / "data")
     (home / "data").mkdir()
-    lab.ctl("cluster", "init", "--config", config, "--engine", ENGINE, *args, code=0)
+    done = lab.ctl("cluster", "init", "--config", config, "--engine", ENGINE, *args, code=0)
+    expect("backup" not in done.err, f"a format without a backup mentions one: {done.err}")
 
 
 def health(lab, node):
