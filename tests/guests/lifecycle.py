@@ -11,7 +11,8 @@ sys.path.insert(1, str(Path(__file__).resolve().parents[1]))
 from attended import AttendedGuest
 from created import SLOW_TIMERS, Fresh
 from deployment import BOOT_SECS, previous_image, run_scenarios
-from guest_cluster import expect, note, run
+from guest_cluster import expect, note, run, until
+from harness.upgrade import release
 from hypervisor import attach_nocloud
 from security import DATA_OFFSET, Encrypted
 
@@ -158,14 +159,33 @@ def encrypted_node(build, images):
         a.check_records("an unattended boot")
 
 
+def complete_upgrade(a, version):
+    def is_complete():
+        done = a.at(0, "api", "/v1/status")
+        return done.code == 0 and done.json()["cluster"]["version"] == version
+
+    a.wait_for_system(r"GOOD\tyes")
+    a.at(0, "node", "remove", "absent", "--yes", code=0)
+    a.at(0, "system", "back", code=0)
+    a.reboot()
+    a.check_records("a return to this release")
+    until(is_complete, BOOT_SECS, "the cluster version rises")
+    a.wait_for_system(r"GOOD\tyes")
+    a.refuses("is complete", "back")
+    note("passed: a rollback is refused once the upgrade is complete")
+
+
 def rollback(build, images):
-    """The last release must open the volumes that this one has enlarged and given a new key."""
+    """The last release must open the volumes that this one has enlarged and given a new key. A
+    registered node that never starts keeps the upgrade from completing."""
     with Encrypted(build, images) as a:
         a.guest.install(previous_image(images))
         a.guest.start()
         a.serving(BOOT_SECS)
         a.fetch_key()
         a.write_records()
+        a.at(0, "node", "register", "absent", "--address", "10.77.0.9", "--learner", "--no-wait",
+             "--yes", code=0)
         previous = a.shell(0, "cat /usr/share/cairn/manifest")
         a.at(0, "system", "update", a.update, code=0, timeout=900)
         wanted = enlarge(a)
@@ -178,6 +198,7 @@ def rollback(build, images):
         a.reboot()
         a.check_records("a rollback to the last release")
         expect(a.shell(0, "cat /usr/share/cairn/manifest") == previous, "the last release runs")
+        complete_upgrade(a, release.version_of(build))
 
 
 if __name__ == "__main__":

@@ -270,6 +270,17 @@ def test_back(a):
     a.ctl("system", "update", new, code=0)
 
 
+def test_completed_upgrade(a):
+    """A release that is older than the logged cluster version could not open the logs."""
+    a.holds("cairn-1.9.0.efi", "cairn-1.8.0.20270101.efi")
+    a.cairnd.more = {"cluster": {"version_logged": "1.9.0"}}
+    for words in ["back"], ["update", a.file("old.efi", system("1.8.1"))]:
+        a.refused("CAIRN-0910", 5, "upgrade to 1.9.0 is complete", "system", *words)
+    a.cairnd.more = {"cluster": {"version_logged": "1.8.0"}}
+    a.ctl("system", "back", code=0)
+    a.cairnd.more = {}
+
+
 CONFIG = """[node]
 id = 0
 data = "/root/none"
@@ -455,7 +466,7 @@ def test_arguments(a):
 
 
 TESTS = [test_update, test_refused, test_keys, test_two, test_back, test_count, test_kept,
-         test_bundle, test_signatures, test_arguments, test_restart]
+         test_bundle, test_signatures, test_arguments, test_completed_upgrade, test_restart]
 
 
 def main():
