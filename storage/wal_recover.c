@@ -43,6 +43,10 @@
  *    behind it. A torn first batch of j over b leaves a mix of both: it is accepted only if it is,
  *    to the byte, batch b of i or of j: records that were logged and never acknowledged, which
  *    recovery may keep or drop as it likes. What is older has another sequence.
+ *  - A torn first batch b of the next segment closes the current one, so that j also writes its b
+ *    there. Otherwise j could append b to the current segment, and later tear a first batch b + 1
+ *    with the same records. That write could complete the body of the old b, and recovery would
+ *    then find a whole segment that does not continue the log.
  */
 #include "storage/wal.h"
 
@@ -277,9 +281,12 @@ static int end_of_log(struct wal *w, bool stale, uint64_t *ret_offset)
 	if (rc == 0 && !s.proof && w->ring.last != 0 && w->ring.count != 0) {
 		wal_priv_enter(w, w->ring.next_place);
 		s.reach = w->offset_next;
+		s.end = 0;
 		rc = survey(w, w->offset_next, w->offset_end, &s);
 		wal_priv_enter(w, place);
 		w->offset_next = here;
+		if (s.end != 0) /* a torn batch has begun the next segment */
+			w->offset_end = here;
 	}
 	if (rc < 0)
 		return finish(w, rc);

@@ -360,6 +360,40 @@ static void a_bare_segment_tells_of_no_life(void **state)
 	end(&r);
 }
 
+/* A later torn write with the same records may complete the body of a torn first batch. */
+static void a_torn_first_batch_stays_dead(void **state)
+{
+	uint64_t found[KEYS], offset;
+	uint8_t whole[BLOCK_BYTES], *block;
+	struct ring r;
+
+	(void)state;
+	format(&r, 6);
+	assert_int_equal(start(&r, found), 0);
+	wal_begin(r.wal, 1);
+	drain(&r);
+	offset = wal_priv_offset(r.wal, r.wal->ring.next_place);
+	wal_begin(r.wal, 1);
+	r.key[1] = (struct ring_key) { .version = 1, .bytes = 800 };
+	put(&r, 1);
+	drain(&r);
+	block = sim_disk_image(r.dev) + offset;
+	memcpy(whole, block, BLOCK_BYTES);
+	memset(block + 512, 0, 512);
+
+	assert_int_equal(start(&r, found), 0);
+	assert_int_equal(found[1], 0);
+	r.key[2].version = 1;
+	assert_true(make_room(&r));
+	put(&r, 2);
+	drain(&r);
+	if (memcmp(block, whole, BATCH_HEAD_BYTES) == 0)
+		memcpy(block, whole, BLOCK_BYTES);
+	assert_int_equal(start(&r, found), 0);
+	assert_int_equal(found[2], 1);
+	end(&r);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -368,6 +402,7 @@ int main(void)
 		cmocka_unit_test(rot_in_a_ring),
 		cmocka_unit_test(full_of_what_counts),
 		cmocka_unit_test(a_bare_segment_tells_of_no_life),
+		cmocka_unit_test(a_torn_first_batch_stays_dead),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
