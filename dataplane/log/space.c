@@ -135,12 +135,20 @@ uint64_t space_unlogged_limit(const struct log *l)
 	return l->base->sb.segment_bytes / REFRESH_SHARE;
 }
 
+/* Compaction needs space for two records to end a pass, even if it has nothing to relocate. */
+static bool is_exhausted(const struct log *l)
+{
+	return wal_segments(l->wal) != 0 && spare(l) == 0 && !wal_segment_fits(l->wal, 2);
+}
+
 uint64_t log_shortfall(const struct log *l)
 {
 	int64_t left = space_slack(l), least = l->reserve == 0 ? 0 : START_BYTES;
 
+	if (left >= least && !is_exhausted(l))
+		return 0;
 	/* If the log must grow, add enough that no writer blocks when the node starts serving. */
-	return left >= least ? 0 : (uint64_t)(space_slack_target(l) - left);
+	return (uint64_t)(space_slack_target(l) - left);
 }
 
 /* ---- compaction debt and pacing -------------------------------------------------------------- */

@@ -12,6 +12,7 @@
 #include "dataplane/log/log_priv.h"
 #include "dataplane/worker_priv.h"
 #include "replication/replica_storage.h"
+#include "storage/wal_priv.h"
 #include "tests/unit/dataplane/worker_client.h"
 
 #define COUNTERS  1000u
@@ -685,11 +686,74 @@ static void checkpoint_waits_for_a_newer_segment(void **state)
 	rig_end();
 }
 
+static void open_segment(struct node *node)
+{
+	assert_true(space_begin_segment(&node->worker->log));
+	while (!worker_flush(node->worker, rig.now_ns))
+		blockdev_wait(node->disk);
+}
+
+/* With a partial state transfer, recovery releases no segment. The log must then be extended. */
+static void expect_growth_without_release(struct worker *w)
+{
+	const uint32_t below = w->log.ring.below;
+
+	w->log.ring.below = wal_first(w->log.wal);
+	space_refresh(&w->log);
+	assert_true(worker_log_required_bytes(w) > w->base.sb.device_bytes);
+	w->log.ring.below = below;
+	space_refresh(&w->log);
+}
+
+/*
+ * A log without a spare segment opens one by releasing the oldest, and that first batch is torn.
+ * Recovery closes the previous segment, so the node must repeat the release without writing.
+ */
+static void torn_release_does_not_stall_a_full_log(void **state)
+{
+	struct node *node = &rig.node[0];
+	const struct wal *wal;
+	uint64_t offset;
+
+	request = 0;
+	rig_engine = *state ? ENGINE_RAFT : ENGINE_HERMES;
+	rig_make(1, 1);
+	rig_format(0, 1, 4 << 20);
+	rig_engine = ENGINE_HERMES;
+	rig_start(0);
+	serve();
+	count_up("early");
+	wal = worker_wal(node->worker);
+	while (wal_spare_segments(wal) != 0)
+		open_segment(node);
+	for (uint32_t i = 0; node->worker->log.ring.below == wal_first(wal); i++) {
+		assert_true(i < 10000);
+		rig_turn(RIG_TURN_NS);
+	}
+	offset = wal_priv_offset(wal, wal->ring.next_place);
+	open_segment(node);
+	rig_stop(0);
+	memset(sim_disk_image(node->disk) + offset + BATCH_HEAD_BYTES, 0,
+	       BLOCK_BYTES - BATCH_HEAD_BYTES);
+
+	rig_start(0);
+	wal = worker_wal(node->worker);
+	assert_int_equal(wal_room(wal), 0);
+	assert_int_equal(wal_spare_segments(wal), 0);
+	assert_int_equal(worker_log_lacks(node->worker), 0);
+	expect_growth_without_release(node->worker);
+	serve();
+	assert_int_equal(count_up("early"), 2);
+	rig_end();
+}
+
 int main(void)
 {
 	static char raft[] = "raft";
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(checkpoint_waits_for_a_newer_segment),
+		cmocka_unit_test_prestate(torn_release_does_not_stall_a_full_log, NULL),
+		cmocka_unit_test_prestate(torn_release_does_not_stall_a_full_log, raft),
 		cmocka_unit_test(skipped_segment_is_tracked),
 		cmocka_unit_test(empty_first_segment_is_tracked),
 		cmocka_unit_test(counters_survive_relocation),
