@@ -36,7 +36,7 @@ static int begin(struct system *s)
 	if (errno == ENOENT)
 		return output_fail(
 			CTL_EXIT_USAGE, "CAIRN-0909",
-			"update the packages with apt upgrade, then run: cairnctl node restart",
+			"use cairnctl status, or cairnctl cluster upgrade to update packages",
 			"this machine is not a Cairn appliance");
 	if (errno == EACCES)
 		return output_fail(CTL_EXIT_DENIED, "CAIRN-0909",

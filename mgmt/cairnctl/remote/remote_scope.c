@@ -64,7 +64,7 @@ static int check_option(const struct ctl_option *option, enum ctl_role role)
 	if (naming == CTL_NAMES_HERE)
 		return output_fail(CTL_EXIT_USAGE, "CAIRN-0904",
 				   "omit the option, or run the command on that machine",
-				   "--%s cannot be used with --host", option->name);
+				   "--%s cannot be used remotely", option->name);
 	if (naming == CTL_NAMES_MACHINE && role != CTL_ROLE_NONE)
 		return output_fail(CTL_EXIT_DENIED, "CAIRN-0905",
 				   "omit the option; the remote machine uses its own setting",
@@ -104,7 +104,8 @@ static int check_files(const struct ctl_call *call)
 				   call->command->path);
 	if (reads_several_files(call))
 		return output_fail(CTL_EXIT_USAGE, "CAIRN-0904", "run the command on that machine",
-				   "'%s' accepts only one file with --host", call->command->path);
+				   "'%s' accepts only one file when run remotely",
+				   call->command->path);
 	return CTL_EXIT_OK;
 }
 
@@ -114,8 +115,9 @@ int remote_scope_check(const struct ctl_call *call, enum ctl_role role)
 	int rc = CTL_EXIT_OK;
 
 	if (c->effect != CTL_LOOKS && c->effect != CTL_CHANGES)
-		return output_fail(CTL_EXIT_USAGE, "CAIRN-0904", "run the command on that machine",
-				   "'%s' cannot be used with --host", c->path);
+		return output_fail(CTL_EXIT_USAGE, "CAIRN-0904",
+				   "log in to the machine and run the command there",
+				   "'%s' cannot be run remotely", c->path);
 	if (effect_of(call) != CTL_LOOKS && role == CTL_ROLE_VIEWER)
 		return output_fail(CTL_EXIT_DENIED, "CAIRN-0905",
 				   "use an SSH key with the operator role",
@@ -129,7 +131,7 @@ int remote_scope_check(const struct ctl_call *call, enum ctl_role role)
 	    redis_url_is(args_option(call, "from")))
 		return output_fail(CTL_EXIT_USAGE, "CAIRN-0904",
 				   "run the command on that machine, or pass an RDB file",
-				   "--from with a URL cannot be used with --host");
+				   "--from with a URL cannot be used remotely");
 	rc = check_files(call);
 	for (unsigned i = 0; !rc && i < call->option_count; i++)
 		rc = check_option(call->option[i], role);

@@ -104,11 +104,15 @@ def table(lab):
         expect(path in wanted.get(effect, ()), f"'{path}' is for whom? The table says {effect}")
         words = c["path"].split() + ["node1", "10.77.0.9"][:c["argument_min"]]
         if effect == "here":
-            refused(raw(lab, OPERATOR, *words), "CAIRN-0904", 2)
+            answer = raw(lab, OPERATOR, *words)
+            refused(answer, "CAIRN-0904", 2)
+            expect(b"with --host" not in answer.err, "a context may have selected the machine")
         elif effect == "changes":
             refused(raw(lab, VIEWER, *words), "CAIRN-0905", 4)
         elif path == "system status":
-            refused(raw(lab, VIEWER, *words), "CAIRN-0909", 2)  # this is no appliance
+            answer = raw(lab, VIEWER, *words)
+            refused(answer, "CAIRN-0909", 2)  # this is no appliance
+            expect(b"cairnctl status" in answer.err, "the hint names the node's status command")
         elif path == "backups export":
             expect(raw(lab, VIEWER, "backup", "-").out.startswith(b"CAIRNBAK"), "a viewer may copy")
             refused(raw(lab, VIEWER, *path.split(), "/tmp/x"), "CAIRN-0904", 2)
