@@ -135,8 +135,9 @@ def lose_zone(desk: Any, server: Any, writer: Writer) -> float:
     if time.monotonic() - writer.acknowledged[-1] > ZONE_LOSS_SECS / 2:
         raise Failed(f"writes did not resume without {server.name}")
     connect(server, True)
-    hosts.until(lambda: desk.shell("sleep 1; cairnctl health", code=None).returncode in (0, 8),
-                TIMEOUT_SECS, f"{server.name} rejoins")
+    # Without --full, health also exits with 8 while the node is still catching up.
+    hosts.until(lambda: desk.shell("sleep 1; cairnctl health --full", code=None).returncode
+                in (0, 8), TIMEOUT_SECS, f"{server.name} rejoins")
     if lost := set(range(written)) - stored_probes(desk, "cairn"):
         raise Failed(f"{len(lost)} acknowledged writes were lost with {server.name}")
     command.progress(f"loss of {server.name}: no write for {outage * 1e3:.0f} ms")
