@@ -242,6 +242,8 @@ if not meson.is_cross_build()
   test('sim_salvage_skipped_request', cairn_sim, suite: 'sim', args: ['--seed', '3028051852'])
   # After a disk has lost entries, a node returns with a later revision of the abandoned history.
   test('sim_abandoned_revision', cairn_sim, suite: 'sim', args: ['--seed', '3225841103'])
+  # A new leader pins its tombstones for a transfer, and must wait to apply inherited entries.
+  test('sim_inherited_entries', cairn_sim, suite: 'sim', args: ['--seed', '4470387639'])
   # One of four disks is lost, and a second that was damaged earlier is replaced. The remedy applies.
   test('sim_replaced_after_loss', cairn_sim, suite: 'sim', args: ['--seed', '3225841765'])
   # The data outgrows a removed node that still receives Raft entries. Its removal must finish.

@@ -77,6 +77,28 @@ static bool lags(const struct sim *s, const struct worker *w)
 }
 
 /*
+ * Returns whether a donor's next entry was admitted by an earlier leader, which did not know of the
+ * tombstones that the donor has pinned since. The entry waits until the receiver has fetched them.
+ */
+static bool inherits_entry(const struct sim *s, const struct worker *w)
+{
+	for (uint16_t i = 0; sim_is_raft(s) && i < w->base.shard_count; i++) {
+		const struct replica *r = w->base.own[i];
+		const struct raft_shard *rs = raft_shard_of(r);
+		struct raft_entry next;
+		bool waits =
+			rs->blocked_index == rs->applied + 1 && rs->applied < raft_last(rs->raft);
+
+		if (!rs->send.active || !waits)
+			continue;
+		raft_peek(rs->raft, rs->applied + 1, &next);
+		if (next.term < raft_term(rs->raft))
+			return true;
+	}
+	return false;
+}
+
+/*
  * A removed node no longer limits the quota once it has left the view. Its Raft leaders still send
  * it entries for a while, but nothing waits for it to apply them.
  */
@@ -233,6 +255,13 @@ static bool has_skew(const struct worker *w)
 	return (extra[RESOURCE_KEYS] | extra[RESOURCE_MEMORY] | extra[RESOURCE_LOG]) != 0;
 }
 
+static bool may_postpone(const struct sim *s, uint8_t node, const struct worker *w)
+{
+	bool is_behind = s->quota.lagged || lags(s, w);
+
+	return is_behind || has_left(s, node) || inherits_entry(s, w);
+}
+
 void sim_quota_poll(struct sim *s, uint8_t node, uint16_t worker)
 {
 	struct sim_worker *sw = &s->node[node].worker[worker];
@@ -244,8 +273,7 @@ void sim_quota_poll(struct sim *s, uint8_t node, uint16_t worker)
 	has_space = s->plan.ballast != 0 && sim_quota_has_space(s, w, 0);
 	sim_quota_note_absence(s, node, worker);
 	see_failure(s, node, w);
-	if (w->shards.failed_allocations != 0 &&
-	    (s->quota.lagged || lags(s, w) || has_left(s, node)))
+	if (w->shards.failed_allocations != 0 && may_postpone(s, node, w))
 		w->shards.failed_allocations = 0;
 	if (w->shards.failed_allocations != 0 && !s->quota.was_exceeded)
 		sim_fail(s, FAILURE_STALL, "X-QUOTA: worker %u of node %u cannot store an update",
