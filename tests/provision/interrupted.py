@@ -164,7 +164,7 @@ def test_refusals(desk, servers):
     # An initial member that has lost its disk must not come back with empty votes.
     servers[1].shell("systemctl stop cairn && rm /var/lib/cairn/*")
     refused(desk, servers, CREATE, 5, "but has no log")
-    servers[1].wipe()
+    lose(desk, servers[1], servers[1])
     refused(desk, servers, CREATE, 5, "cairnctl node replace 1 root@node1")
     desk.shell("cairnctl cluster replace 1 root@node1 --hosts root@node0 --yes")
     refused(desk, servers, "cairnctl cluster replace node2 root@node1 --hosts root@node0 -y", 5,

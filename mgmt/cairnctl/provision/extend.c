@@ -214,6 +214,8 @@ static int check_conflicts(const struct extend *e)
 {
 	uint64_t node = find_conflict(e);
 	uint32_t exempt = 1u << e->host.node;
+	const char *fix =
+		"choose another with --address or, if that node is lost, use cairnctl node replace";
 
 	if (has_new_name(e, member_of(e, node)))
 		return output_fail(CTL_EXIT_CONFLICT, ERROR_COMMAND_EXISTS,
@@ -222,9 +224,9 @@ static int check_conflicts(const struct extend *e)
 				   node, plan_node_name(&e->host));
 	if (is_removed_first(e, member_of(e, e->old_node)))
 		exempt |= 1u << e->old_node;
-	return admit_address(e->status, exempt, plan_ip(&e->host),
-			     "choose another with --address or, if that node is lost, use cairnctl "
-			     "node replace");
+	else if (has_new_address(e, member_of(e, e->old_node)))
+		fix = "stop that node, and retry once cairnctl status shows that it is down";
+	return admit_address(e->status, exempt, plan_ip(&e->host), fix);
 }
 
 /* Returns true if an earlier command has left a plan for joining this cluster on the host. */
