@@ -191,6 +191,13 @@ void sim_txn_report(void *context, const struct abandoned_lock *lock)
 	uint8_t node = (uint8_t)(n - s->node);
 	uint32_t client = s->plan.clients - 1 - node % s->plan.clients;
 
+	/*
+	 * A real resolver has its own client, which ends with its node. Here, a flood's jobs would
+	 * lengthen its timeout to seconds, and its request to a dead node would hold the window of
+	 * the client that checks availability.
+	 */
+	if (client == 0 && s->plan.flood_ops != 0)
+		client = s->plan.clients - 1;
 	client =
 		sim_adversary_local_client(s, client); /* the resolver's credential in production */
 	sim_trace_detail(s, "n%u reports a lock of %llx", node, (unsigned long long)lock->holder);
