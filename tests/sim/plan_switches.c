@@ -390,13 +390,6 @@ static void delay_frames(struct plan *p, struct rng *r)
 static void adapt_windows(struct plan *p, struct rng *r)
 {
 	p->worker.queue_ns = p->service.election_ns / PICK(r, 4, 4, 20, 200);
-	/*
-	 * A target below the network's jitter keeps every window at one update, and lease renewals
-	 * then fill the queues. Transactions make progress only if they fit into the longest lock
-	 * timeout, which is 12.8 s in production.
-	 */
-	if (p->lease_tick_ns != 0 && p->worker.queue_ns < p->net.delay_jitter_ns)
-		p->worker.lock_timeout_ns = max_u64(p->worker.lock_timeout_ns, p->lease_tick_ns);
 }
 
 static void narrow_links(struct plan *p, struct rng *r)

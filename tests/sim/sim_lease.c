@@ -2,6 +2,7 @@
 /* Sets up the workload, injects its faults, runs the expirers and checks the end state. */
 #include <stdlib.h>
 
+#include "dataplane/worker_priv.h"
 #include "replication/core/time_units.h"
 #include "tests/sim/sim_adversary.h"
 #include "tests/sim/sim_lease_priv.h"
@@ -210,6 +211,20 @@ static void inject(struct sim_lease *l)
 
 /* ---- turns ----------------------------------------------------------------------------------- */
 
+/*
+ * A transaction makes progress only if it fits into the longest lock timeout. Plans shorten that
+ * timeout to provoke aborts, so the end of a run restores production's ratio to the lease tick.
+ */
+static void restore_lock_timeout(struct sim *s)
+{
+	uint64_t timeout_ns = max_u64(s->plan.worker.lock_timeout_ns,
+				      s->lease->tick_ns * LOCK_TIMEOUT_NS / LEASE_TICK_NS);
+
+	for (uint8_t n = 0; n < s->plan.nodes; n++)
+		for (uint16_t i = 0; s->node[n].up && i < sim_workers(s, n); i++)
+			s->node[n].worker[i].worker->base.config.lock_timeout_ns = timeout_ns;
+}
+
 uint64_t sim_lease_turn(struct sim *s, uint32_t client)
 {
 	struct sim_lease *l = s->lease;
@@ -229,8 +244,10 @@ uint64_t sim_lease_turn(struct sim *s, uint32_t client)
 		lease_expirer_wake(h->expirer);
 	}
 	due_ns = sim_lease_contend(l, client - 1);
-	if (sim_lease_is_ending(s))
+	if (sim_lease_is_ending(s)) {
+		restore_lock_timeout(s);
 		return due_ns;
+	}
 	if (s->now_ns >= l->fault_ns)
 		inject(l);
 	return min_u64(due_ns, l->fault_ns);
