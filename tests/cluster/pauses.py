@@ -64,8 +64,13 @@ class CairnCluster(Rig):
         self.recover()
 
     def end_lab_first(self):
-        send(self.processes(), signal.SIGKILL)
-        until(lambda: not self.processes(), 20, "the lab's processes exit")
+        def kill_all():
+            """A cairnd may restart its dataplane before it is killed itself."""
+            pids = self.processes()
+            send(pids, signal.SIGKILL)
+            return not pids
+
+        until(kill_all, 20, "the lab's processes exit")
         for disk in self.disks:
             disk.close()
 
