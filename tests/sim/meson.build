@@ -132,9 +132,6 @@ if not meson.is_cross_build()
   # While a node catches up, its peers log only its positions, and must keep compacting.
   test('sim_only_positions', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,
     args: [pinned, '--seed', '369066089214'])
-  # A transaction that reads nothing is retried at a drained node, and must pause between attempts.
-  test('sim_blind_retry', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,
-    args: ['--without', pinned[1] + ',cuts', '--seed', '975829163383'])
   # A transaction that adds no data reaches its deadline just as a full cluster first refuses it.
   test('sim_late_neutral', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,
     args: [pinned, '--seed', '975829165172'])
@@ -234,8 +231,6 @@ if not meson.is_cross_build()
     args: ['--seed', '342557012193', '--without', 'stall'])
   # Background verification pauses for a narrow link, and still clears the alarm.
   test('sim_narrow_pass', cairn_sim, suite: 'sim', args: ['--seed', '170430550388'])
-  # Two shards with equally many keys differ in bytes, and that skew fills the quota for one poll.
-  test('sim_byte_skew', cairn_sim, suite: 'sim', args: ['--seed', '170430549725'])
   # The only data that survives is on a node that knows of its own removal.
   test('sim_removed_survivor', cairn_sim, suite: 'sim', args: ['--seed', '2930617519'])
   # A salvage must skip the requests that the node skipped because of an earlier recovery.

@@ -942,6 +942,36 @@ static void the_record_is_replayed_although_all_operations_wait_for_it(void **st
 	assert_int_equal(get(1, B), 2);
 }
 
+static uint32_t attempts;
+
+static enum status count_attempt(struct txn *t)
+{
+	attempts++;
+	t->keys[0].write = (struct txn_write) { TXN_PUT, EDIT_CLEAR, 1, (const uint8_t *)"2", 0 };
+	return STATUS_OK;
+}
+
+/* A transaction that reads nothing has no read request that could take the pause. */
+static void a_blind_write_pauses_between_attempts(void **state)
+{
+	const struct membership_command drain = { .verb = VERB_DRAIN, .node = 0 };
+	const uint32_t timeout_ms = 50; /* a pause lasts at least 1 ms */
+	struct txn_key key = { (const uint8_t *)A, 1, .access = TXN_WRITE };
+	struct txn txn = { &key, 1, .timeout_ns = timeout_ms * MS, .decide = count_attempt };
+
+	(void)state;
+	sequencer_rig_set_failover(0);
+	control_command(&rig.node[0].control, &drain);
+	await(0x6);
+	submit(0, WIRE_GET, A); /* the client learns that the node has ended its session */
+	run_for(timeout_ms * MS);
+	running++;
+	assert_int_equal(txn_start(client.txns, &txn, 0, 0, rig.now_ns), STATUS_OK);
+	finish();
+	assert_in_range(attempts, 2, timeout_ms);
+	assert_int_equal(txn.status, STATUS_NOT_SERVING);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int main(void)
@@ -979,6 +1009,7 @@ int main(void)
 		TEST(the_successor_completes_a_record_that_it_lacks),
 		TEST(a_barrier_that_loses_releases_no_tombstone),
 		TEST(a_batch_of_an_earlier_view_starts_again),
+		TEST(a_blind_write_pauses_between_attempts),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
