@@ -103,19 +103,25 @@ static int confirm(const struct ctl_call *call, const struct log_access *a, cons
 
 /* ---- writing --------------------------------------------------------------------------------- */
 
-/* Concurrent commands take turns, so a live writer is an error only if it stays. */
-int log_take_over(const struct ctl_call *call, struct log_access *a, bool create)
+static int claim_at_end(const struct ctl_call *call, struct log_access *a, bool create)
 {
 	const struct cairn_log_options options = { .instance = "cairnctl",
 						   .from = CAIRN_LOG_FROM_RECENT,
 						   .create = create };
 	int rc = log_access_open(a, options, CLOG_FOR_APPLICATION);
+
+	if (!rc)
+		cairn_log_claim(a->log, args_option(call, "force") ? 0 : LOG_SILENCE_NS);
+	return rc;
+}
+
+/* Concurrent commands take turns, so a live writer is an error only if it stays. */
+int log_take_over(const struct ctl_call *call, struct log_access *a, bool create)
+{
+	int rc = claim_at_end(call, a, create);
 	uint64_t term = 0, term_ns = kv_record_now();
 
-	if (rc)
-		return rc;
-	cairn_log_claim(a->log, args_option(call, "force") ? 0 : LOG_SILENCE_NS);
-	for (;;) {
+	while (!rc) {
 		const struct cairn_log_event *e;
 		enum cairn_status status = cairn_log_read(a->log, LOG_STEP_NS, &e);
 		const struct cairn_log_status *s = cairn_log_status(a->log);
@@ -124,7 +130,12 @@ int log_take_over(const struct ctl_call *call, struct log_access *a, bool create
 			return CTL_EXIT_OK;
 		if (s->restoring || (!s->exists && !create))
 			return log_access_require(a);
-		if ((status != CAIRN_OK && status != CAIRN_NOT_FOUND) || !log_access_is_patient(a))
+		/* A fast writer can trim records before this command has read them. */
+		const bool is_outrun = s->stop == CAIRN_LOG_TRIMMED;
+		const bool has_failed =
+			status != CAIRN_OK && status != CAIRN_NOT_FOUND && !is_outrun;
+
+		if (has_failed || !log_access_is_patient(a))
 			return log_access_fail(a);
 		if (s->term != term || s->role == CAIRN_LOG_CLAIMANT || s->error != CAIRN_OK)
 			term_ns = kv_record_now();
@@ -132,7 +143,10 @@ int log_take_over(const struct ctl_call *call, struct log_access *a, bool create
 		if (kv_record_now() - term_ns > 2 * LOG_SILENCE_NS && s->has_writer &&
 		    s->silent_ns < LOG_SILENCE_NS && s->contact_ns < LOG_SILENCE_NS)
 			return fail_busy(a);
+		if (is_outrun)
+			rc = claim_at_end(call, a, create);
 	}
+	return rc;
 }
 
 int log_hand_back(struct log_access *a)
