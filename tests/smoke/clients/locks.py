@@ -57,8 +57,10 @@ def dead_client(lab):
 
 def has_read_only_view(lab):
     """Health reports READ_ONLY earlier. A read at that time would start the resolver, whose unlocks
-    could not finish (C-UNDECIDED)."""
+    could not finish (C-UNDECIDED). With Raft, the lost node remains a member."""
     status = lab.nodes()[0]
+    if status["cluster"]["engine"] == "raft":
+        return True
     own, other = status["members"][:2]
     return other["role"] == "out" and own["epoch"] == status["cluster"]["epoch"]
 
