@@ -6,7 +6,6 @@
  */
 #include "dataplane/client/bridge/bridge_priv.h"
 
-#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -28,8 +27,7 @@ struct bridge_scan {
 	char reason[CAIRN_ERROR_BYTES]; /* of a local failure, or empty */
 	struct cairn_scan *scan;
 	enum cairn_status error;	     /* has ended the scan, or OK */
-	char undecided[SHOWN_KEY_BYTES + 1]; /* the first key that the range has omitted */
-	bool is_incomplete; /* the range has ended, and `error` is due to omitted keys */
+	char undecided[SHOWN_KEY_BYTES + 1]; /* the key that caused `error`, or empty */
 	bool is_range;
 	struct cairn_range_options options;
 	uint8_t keys[4][CAIRN_KEY_BYTES_MAX]; /* the prefix and the bounds */
@@ -55,19 +53,18 @@ static void show_key(struct cairn_bytes key, char text[SHOWN_KEY_BYTES + 1])
 	text[bytes] = '\0';
 }
 
-/* A range continues after undecided keys, and then fails instead of ending. */
+/*
+ * A range ends at an undecided key, which cairn_range_skip identifies. If it continued, a program
+ * that takes only the first items would get the wrong ones without an error.
+ */
 static enum cairn_status next_item(struct bridge_scan *s, const struct cairn_found **ret_found)
 {
 	enum cairn_status status = cairn_scan_next(s->scan, ret_found);
 	struct cairn_bytes key;
 
-	while (cairn_range_skip(s->scan, &key)) {
-		if (direct_scan_skipped(s->scan) == 1)
-			show_key(key, s->undecided);
-		status = cairn_scan_next(s->scan, ret_found);
-	}
-	s->is_incomplete = status == CAIRN_NOT_FOUND && direct_scan_skipped(s->scan) != 0;
-	return s->is_incomplete ? CAIRN_NOT_SERVING : status;
+	if (cairn_range_skip(s->scan, &key))
+		show_key(key, s->undecided);
+	return status;
 }
 
 /* An error that follows items is returned for the next request. */
@@ -151,20 +148,16 @@ static void scan_free(struct bridge_scan *s)
 	}
 }
 
-/* A range that has omitted keys says so in any error, because it cannot be resumed at its end. */
 static void respond(const struct bridge_scan *s, struct bridge_call *call, enum cairn_status status)
 {
-	uint64_t skipped = s->scan ? direct_scan_skipped(s->scan) : 0;
 	char text[CAIRN_ERROR_BYTES];
 
-	if (status == CAIRN_OK || status == CAIRN_NOT_FOUND || skipped == 0) {
+	if (status == CAIRN_OK || s->undecided[0] == '\0') {
 		bridge_respond(s->scanner->bridge, call, status);
 		return;
 	}
 	snprintf(text, sizeof(text),
-		 "the range omitted %" PRIu64 " undecided %s '%s'%s; run `cairnctl health`",
-		 skipped, skipped == 1 ? "key," : "keys, starting with", s->undecided,
-		 s->is_incomplete ? "" : ", and then failed");
+		 "the range ended at the undecided key '%s'; run `cairnctl health`", s->undecided);
 	bridge_fail(s->scanner->bridge, call, status, text);
 }
 
@@ -223,7 +216,7 @@ void bridge_scanner_finish(struct bridge_scanner *scanner)
 	scanner->running = NULL;
 	scanner->bridge->scanning_count--;
 	/* During an outage, each request would otherwise add a timeout to the wait of the next. */
-	if (s->status == CAIRN_NOT_SERVING && !s->is_incomplete)
+	if (s->status == CAIRN_NOT_SERVING && s->undecided[0] == '\0')
 		fail_queued(scanner, CAIRN_NOT_SERVING);
 	end_call(s, s->status);
 	for (s = TAILQ_FIRST(&scanner->queued); s && !scanner->running; s = next) {

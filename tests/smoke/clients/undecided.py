@@ -72,9 +72,9 @@ def read_range(lab, **options):
 
 
 def check_python(lab):
-    keys, error = read_range(lab)
-    expect(keys == OTHERS, f"the range has {len(keys)} keys")
-    expect("3 undecided keys, starting with 'order/000'" in error, f"it ends with '{error}'")
+    keys, error = read_range(lab, after="order/000")
+    expect(keys == KEYS[1:100], f"the range has {len(keys)} keys")
+    expect("the undecided key 'order/100'" in error, f"it ends with '{error}'")
     keys, error = read_range(lab, start="order/100", limit=1)
     expect(not keys and "'order/100'" in error, f"the limit hides an undecided key: {keys}")
     expect(read_range(lab, after="order/150") == (KEYS[151:], ""), "a complete range fails")
