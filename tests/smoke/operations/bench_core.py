@@ -58,7 +58,7 @@ def so_many_requests():
 def no_memory():
     done = core("--engine", "hermes", "--op", "get", "--keys", "5m", preexec_fn=lambda:
                 resource.setrlimit(resource.RLIMIT_AS, (LITTLE, LITTLE)))
-    expect(done.returncode == 0 and "skipped: a worker needs" in done.stdout,
+    expect(done.returncode == 0 and "skipped: " in done.stdout and "ulimit -v" in done.stdout,
            f"without memory: {done.stdout} {done.stderr}")
 
 
