@@ -54,8 +54,10 @@ def test_power_failure(lab):
         os.remove(path)
     lab.ctl("lab", "start", 1, "--wait", "1ms")
     expect_no_writes(lab, "CAIRN-0176")
+    until(lambda: "0 of 3 members serving" in lab.ctl("status", "-o", "table").out, 30,
+          "the last lease of node 0 ends")
     heading = lab.ctl("status", "-o", "table").out
-    expect("0 of 3 members serving" in heading and "known backup" in heading, heading)
+    expect("known backup" in heading, heading)
     follow(lab, "cluster resume", "--yes")
     until(lambda: can_write(lab), 30, "the fix works")
 

@@ -71,7 +71,8 @@ def fill(lab, keys, value_bytes, has_gateway):
 def disk_space(lab):
     """Like cluster create, the command enables spill files even without a hosted database."""
     for args, spills in ((), True), (("--set", "storage.spill=false"), False):
-        plan = json.loads(size(lab, "--keys", 100, "--value-size", "1kB", *args, "-ojson").stdout)
+        done = size(lab, "--keys", 100, "--value-size", "1kB", *args, "-o", "json")
+        plan = json.loads(done.stdout)
         logs = plan["settings"]["storage.wal_bytes"]
         expect(plan["settings"]["storage.spill"] is spills, plan)
         expect(plan["log_bytes"] == logs + spills * logs // 2, plan)
