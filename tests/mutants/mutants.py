@@ -51,8 +51,8 @@ GATEWAY_SIM = 'cairn-gateway-sim-mutants'
 PROGRAMS = {'replay': 'cairn-replay-mutants', 'raft_script': 'cairn-raft-script-mutants'}
 
 
-# What cmocka says of a case.
-FAILED = r'\[  FAILED  \] (\w+)\n'
+# What cmocka prints if a case fails, or its setup does.
+FAILED = r'\[  (?:FAILED|ERROR )  \] (\w+)\n'
 
 
 class Wrong(Exception):
