@@ -57,7 +57,7 @@ static bool has_load(const struct membership *m)
 
 static bool is_unsettled(const struct membership *m)
 {
-	if (disk_stall_is_suspected(m))
+	if (disk_stall_suspects(m) != 0)
 		return true;
 	return m->health.lags || m->health.failed || !identity_is_known(m) ||
 	       raft_leader(m->raft) >= NODES_MAX || m->applied < raft_last(m->raft) ||

@@ -55,12 +55,14 @@ bool disk_stall_is_local(const struct membership *m)
 	return is_enabled(m) && m->disk_stall.waited_ns >= m->config.stall_ns;
 }
 
-bool disk_stall_is_suspected(const struct membership *m)
+uint8_t disk_stall_suspects(const struct membership *m)
 {
+	uint8_t suspects = 0;
+
 	for (uint8_t n = 0; n < NODES_MAX && is_enabled(m); n++)
 		if (waited_ns(m, n) >= slow_write_ns(m))
-			return true;
-	return false;
+			suspects |= membership_bit(n);
+	return suspects;
 }
 
 void disk_stall_on_health(struct membership *m)

@@ -39,7 +39,7 @@ void disk_stall_test(struct membership *m, struct membership_actions *a);
 /* Returns whether this node's own oldest write has been pending for config.stall_ns. */
 bool disk_stall_is_local(const struct membership *m);
 
-/* Returns whether any node has a write that may be about to count as stalled. */
-bool disk_stall_is_suspected(const struct membership *m);
+/* Returns the bitmap of the nodes with a write that may be about to count as stalled. */
+uint8_t disk_stall_suspects(const struct membership *m);
 
 #endif

@@ -205,12 +205,16 @@ static bool is_slow(const struct membership *m, uint8_t node)
 	return (m->agreed.node[node].flags & MEMBER_LEFT_OUT) || watch_is_slow(m, node);
 }
 
-/* successors: who may lead after this node: those that are well, if any is. */
+/*
+ * Returns the nodes that may lead after this one, preferring those that are not slow. A node whose
+ * disk has just stalled cannot log its own vote, so a transfer to it would cost an election
+ * timeout.
+ */
 static uint8_t successors(const struct membership *m, uint8_t staying)
 {
 	const struct raft_conf *conf = raft_conf(m->raft);
 	uint8_t may = conf->voters & (uint8_t)~conf->witnesses & staying;
-	uint8_t all = 0, well = 0;
+	uint8_t all = 0, well = 0, prompt;
 
 	for (uint8_t n = 0; n < NODES_MAX; n++) {
 		if (n == m->config.node || !membership_has(may, n) || !watch_alive(m, n))
@@ -218,6 +222,9 @@ static uint8_t successors(const struct membership *m, uint8_t staying)
 		all |= membership_bit(n);
 		well |= is_slow(m, n) ? 0 : membership_bit(n);
 	}
+	prompt = well & (uint8_t)~disk_stall_suspects(m);
+	if (prompt != 0)
+		return prompt;
 	return well != 0 ? well : all;
 }
 
@@ -769,8 +776,7 @@ void plan_next(struct membership *m)
 		return;
 	if (restart_finish(m) || command_plan(m) || hold_down_returned(m) || promote(m) ||
 	    copies_plan(m) || bring_back(m) || swap_witnesses(m) || set_voters(m) ||
-	    clear_slots(m) ||
-	    resumption_plan(m) || renew_view(m) || give_way(m))
+	    clear_slots(m) || resumption_plan(m) || renew_view(m) || give_way(m))
 		return;
 	m->hand_overs = 0;
 }
