@@ -39,6 +39,11 @@ def stop_daemon(lab, node):
     until(lambda: not is_running(pid), 60, "cairnd exits")
 
 
+def shown_roles(lab):
+    shown = lab.ctl("hosted", "status", "jobs", "-o", "json").json()
+    return sorted(node["role"] for node in shown["nodes"])
+
+
 def test(build, _):
     with Lab(build) as lab:
         lab.up("--wal-bytes", "512MiB")
@@ -81,9 +86,9 @@ def test(build, _):
         labs.Lab.up(lab, "--witness", "--wal-bytes", "512MiB")
         for node in range(3):
             lab.set_hosted(node, server=lab.program(SERVER) if node < 2 else lab.path("missing"))
-        shown = lab.ctl("hosted", "create", "jobs", "--port", free_port(), "--memory", "16MiB",
-                        "--force", "-o", "json", code=0).json()
-        expect(sorted(n["role"] for n in shown["nodes"]) == ["owner", "standby"], shown)
+        lab.ctl("hosted", "create", "jobs", "--port", free_port(), "--memory", "16MiB", "--force",
+                code=0)
+        until(lambda: shown_roles(lab) == ["owner", "standby"], 30, "the data nodes have roles")
         expect("hosted" not in lab.nodes()[2], "the witness runs a host")
         note("a witness runs no host")
 
