@@ -90,6 +90,8 @@ class Server(Host):
                    (ROOT / "mgmt/packaging/debian/cairn.sysusers").read_text())
         self.shell("systemd-sysusers && rm -rf /etc/cairn /var/lib/cairn .config && "
                    "mkdir /etc/cairn /var/lib/cairn")
+        # redis-tools includes the server, whose mode depends on its program name.
+        self.shell("command -v redis-server || ln -s redis-check-rdb /usr/bin/redis-server")
         self.install_release(releases.CURRENT)
 
     def release(self):
