@@ -53,7 +53,7 @@ def start_writers(lab, service):
     substitutes = {"mymaster": service, "6379": gateways[0].split(":")[1],
                    **{f"node{n}": address.split(":")[0] for n, address in enumerate(gateways)}}
     page = re.sub("|".join(substitutes), lambda word: substitutes[word[0]],
-                  (DOCS / "redis-failover.md").read_text().split("## Cluster mode")[0])
+                  (DOCS / "redis-failover.md").read_text().split("## Sentinel mode")[1])
     python, ioredis, node_redis = re.findall(r"```(?:python|js)\n(.*?)```", page, re.S)
     node = "node", HERE / "clients/writer.js"
     programs = [("redis-py", [DEBIAN_PYTHON, HERE / "clients/writer.py"], [python]),
