@@ -189,8 +189,8 @@ static int check_node(const json_t *node, const struct hosted_definition *d)
 	if (!is_set(node, "has_server"))
 		return output_fail(
 			CTL_EXIT_CONFLICT, ERROR_HOSTED_NODE_NOT_READY,
-			"install the package valkey-tools or redis-tools on every data node, or "
-			"correct [hosted] server",
+			"install Valkey or Redis on every data node, or correct [hosted] server; "
+			"with Cairn's Debian package, valkey-tools or redis-tools suffices",
 			"%s has no server program; hosted databases need valkey-server or "
 			"redis-server",
 			name);

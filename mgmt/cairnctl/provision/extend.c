@@ -140,7 +140,8 @@ static int check_software(const struct extend *e)
 	    plan_text(e->host.settings, "hosted.server", "")[0])
 		return CTL_EXIT_OK;
 	return output_fail(CTL_EXIT_CONFLICT, ERROR_NODE_NOT_ADMITTED,
-			   "install valkey-tools or redis-tools there, as on the other nodes",
+			   "install Valkey or Redis there, as on the other nodes; with Cairn's "
+			   "Debian package, valkey-tools or redis-tools suffices",
 			   "%s has no server for the hosted databases; nothing was changed",
 			   fleet_name(&e->host));
 }
