@@ -13,6 +13,9 @@ if not meson.is_cross_build() and get_option('b_sanitize') == 'none'
     suite: ['smoke', 'appliance'], timeout: 900)
   test('image_growth', python, args: [files('growth.py'), meson.project_build_root()],
     suite: ['smoke', 'appliance'], timeout: 600)
+  test('image_starting_services', python,
+    args: [files('starting_services.py'), meson.project_build_root()],
+    suite: ['smoke', 'appliance'], timeout: 120)
   test('image_virtual', python, args: files('virtual.py'), suite: ['smoke', 'appliance'], timeout: 300)
   test('image_disk', python, args: [files('disk.py'), meson.project_build_root()],
     suite: ['smoke', 'appliance'], timeout: 600)
