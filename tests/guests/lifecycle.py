@@ -33,6 +33,19 @@ def host_key(c, node):
     return c.console(node, r"SSH host key: +(SHA256:\S+)")[1]
 
 
+def move_node(c):
+    """A node's disk may move to other hardware, so a new UUID must not renew the machine."""
+    key = host_key(c, 0)
+    c.power_off(0)
+    give_uuid(c.guests[0], 6)
+    c.guests[0].start()
+    expect(host_key(c, 0) == key, "the node has a new host key")
+    c.await_health()
+    value = c.desk(". ./cairn.env; cairnctl kv get greeting --node 0 --timeout 60s").stdout
+    expect(value == "hello\n", f"the node returns {value!r}")
+    note("passed: a node keeps its identity and data on a machine with another UUID")
+
+
 def clones(build, images):
     image = f"{images}/cairn-amd64.img"
     with Fresh(build, image) as c:
@@ -58,6 +71,7 @@ def clones(build, images):
         expect("The cluster is HEALTHY" in done.stdout, done.stdout + done.stderr)
         c.desk(". ./cairn.env; cairnctl kv put greeting hello --timeout 60s")
         note(f"passed: the enlarged clones form a cluster with logs of {LOG_MIB} MiB")
+        move_node(c)
         for node in range(3):
             c.power_off(node)
         give_uuid(c.guests[3], 5)
