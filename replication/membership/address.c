@@ -21,6 +21,7 @@
 #define PLACES		4u /* where a node is sought */
 #define CONTACT_BEATS	8u /* one report in so many brings a MEMBERSHIP_CONTACT */
 #define CONTACT_NAME_AT 16u
+#define STUCK_QUESTIONS 64u /* more identity questions than a normal start needs */
 
 _Static_assert(CONTACT_BEATS > NODES_MAX, "each node has its turn");
 _Static_assert(CONTACT_NAME_AT + MEMBERSHIP_NAME_BYTES == MEMBERSHIP_CONTACT_BYTES,
@@ -298,8 +299,19 @@ static uint8_t contact_recipients(const struct membership *m, uint8_t node)
 	return set;
 }
 
+static void send_contact(struct membership *m, struct membership_actions *a, uint8_t to,
+			 uint8_t node, uint32_t ip)
+{
+	memset(m->contact_out, 0, sizeof(m->contact_out));
+	m->contact_out[0] = node;
+	store_u32(m->contact_out + 4, ip);
+	if (node == m->config.node)
+		memcpy(m->contact_out + CONTACT_NAME_AT, m->config.name, MEMBERSHIP_NAME_BYTES);
+	membership_send(a, to, MEMBERSHIP_CONTACT, m->contact_out, sizeof(m->contact_out));
+}
+
 /* Reports one node at a time. */
-static void send_contact(struct membership *m, struct membership_actions *a)
+static void report_contact(struct membership *m, struct membership_actions *a)
 {
 	/* A node without a state sends no reports. */
 	uint64_t beat =
@@ -307,14 +319,40 @@ static void send_contact(struct membership *m, struct membership_actions *a)
 	uint8_t node = (uint8_t)(beat % CONTACT_BEATS);
 	uint8_t to = node < NODES_MAX ? contact_recipients(m, node) : 0;
 
-	if (to == 0)
+	if (to != 0)
+		send_contact(m, a, to, node, found_at(m, node));
+}
+
+/* Whether the node has recently sent a report or an identity question from a proven address. */
+static bool is_heard(const struct membership *m, uint8_t node)
+{
+	const struct membership_address *p = &m->address[node];
+	bool is_asking = p->stuck_ns != 0 && m->now_ns - p->stuck_ns <= m->config.detect_ns;
+
+	return p->home != 0 && (is_asking || watch_alive(m, node));
+}
+
+/*
+ * A starting node sends no reports until a majority has accepted it, so report_contact() neither
+ * mentions nor reaches it. If it needs the consent of a voter whose address it lacks, only a third
+ * node can introduce the two. Each question therefore gets the address of one other node, in turn.
+ */
+void address_on_question(struct membership *m, uint8_t asker, uint32_t count,
+			 struct membership_actions *a)
+{
+	uint8_t heard[NODES_MAX], node;
+	uint32_t heard_count = 0;
+
+	if (count < STUCK_QUESTIONS)
 		return;
-	memset(m->contact_out, 0, sizeof(m->contact_out));
-	m->contact_out[0] = node;
-	store_u32(m->contact_out + 4, found_at(m, node));
-	if (node == m->config.node)
-		memcpy(m->contact_out + CONTACT_NAME_AT, m->config.name, MEMBERSHIP_NAME_BYTES);
-	membership_send(a, to, MEMBERSHIP_CONTACT, m->contact_out, sizeof(m->contact_out));
+	m->address[asker].stuck_ns = m->now_ns;
+	for (uint8_t n = 0; n < NODES_MAX; n++)
+		if (n != asker && n != m->config.node && is_heard(m, n))
+			heard[heard_count++] = n;
+	if (heard_count == 0)
+		return;
+	node = heard[count % heard_count];
+	send_contact(m, a, membership_bit(asker), node, m->address[node].home);
 }
 
 static bool is_name(const uint8_t *name)
@@ -338,7 +376,7 @@ void address_on_contact(struct membership *m, const struct membership_event *ev)
 		return;
 	if (p[0] != ev->from)
 		m->address[p[0]].reported_ip = load_u32(p + 4);
-	else if (is_name(p + CONTACT_NAME_AT))
+	else if (identity_is_known(m) && is_name(p + CONTACT_NAME_AT))
 		memcpy(m->called[ev->from], p + CONTACT_NAME_AT, MEMBERSHIP_NAME_BYTES);
 }
 
@@ -346,7 +384,7 @@ void address_look(struct membership *m, struct membership_actions *a)
 {
 	seek(m);
 	tell_strays(m);
-	send_contact(m, a);
+	report_contact(m, a);
 }
 
 /* ---- at the leader --------------------------------------------------------------------------- */

@@ -654,23 +654,40 @@ static void overhear(struct membership *m, const struct membership_event *ev,
 {
 	struct membership_grant g;
 
+	if (ev->message->type == MEMBERSHIP_CONTACT)
+		address_on_contact(m, ev);
 	if (ev->message->type == MEMBERSHIP_GRANT &&
 	    membership_grant_decode(ev->message->payload, ev->message->payload_bytes, &g) &&
 	    (g.flags & GRANT_STATE))
 		overhear_state(m, ev, &g.state, a);
 }
 
+/*
+ * Passes on addresses even if this node has no verdict to give. The contact follows the answer,
+ * whose state may name an older address.
+ */
+static void introduce_peers(struct membership *m, const struct membership_event *ev,
+			    struct membership_actions *a)
+{
+	struct membership_question q;
+
+	if (question_decode(ev->message, &q) && (q.flags & QUESTION_ASKS))
+		address_on_question(m, ev->from, q.count, a);
+}
+
 bool identity_on_message(struct membership *m, const struct membership_event *ev,
 			 struct membership_actions *a)
 {
-	if (ev->message->type == MEMBERSHIP_QUESTION)
+	if (ev->message->type == MEMBERSHIP_QUESTION) {
 		on_question(m, ev, a);
-	else if (ev->message->type == MEMBERSHIP_VERDICT)
+		introduce_peers(m, ev, a);
+	} else if (ev->message->type == MEMBERSHIP_VERDICT) {
 		on_answer(m, ev, a);
-	else if (!identity_is_known(m))
+	} else if (!identity_is_known(m)) {
 		overhear(m, ev, a);
-	else
+	} else {
 		return false;
+	}
 	if (!identity_is_known(m))
 		m->address[ev->from].since_ns = m->now_ns; /* it is where it is sought */
 	return true;

@@ -112,7 +112,7 @@ enum membership_type {
 	MEMBERSHIP_GRANT,		    /* the answer: yes or no, conf, newest state */
 	MEMBERSHIP_COMMAND,		    /* an operator's, on its way to the leader */
 	MEMBERSHIP_RESULT,
-	MEMBERSHIP_CONTACT, /* to the leader: what a node is called, or where it was found */
+	MEMBERSHIP_CONTACT, /* a node's name, or the address at which it was found */
 	MEMBERSHIP_QUESTION = RAFT_TYPE_USER + 16, /* to all: is it all right that this is me? */
 	MEMBERSHIP_VERDICT,
 	MEMBERSHIP_RESUME = RAFT_TYPE_USER + 24, /* id: the instance that is to trust its disk */

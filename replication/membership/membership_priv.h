@@ -73,6 +73,7 @@ struct membership_address {
 	uint32_t shown;	      /* its disk, as this node was told while it asked; 0: it was not */
 	uint32_t stray;	      /* who says to be it, and is not believed, speaks from there */
 	uint64_t since_ns;    /* that frames go to ip */
+	uint64_t stuck_ns;    /* its last identity question after a long wait; 0: none */
 	uint64_t stray_ns, strayed_ns; /* heard there first, last */
 	bool stray_told;
 };
@@ -447,6 +448,9 @@ void address_follow(struct membership *m);
 /* address_look: every heartbeat. */
 void address_look(struct membership *m, struct membership_actions *a);
 void address_on_contact(struct membership *m, const struct membership_event *ev);
+/* Handles identity question number `count` of a node that the voters have not accepted yet. */
+void address_on_question(struct membership *m, uint8_t asker, uint32_t count,
+			 struct membership_actions *a);
 /* address_shown: a state that this node, which only asks so far, may not take for its own yet. */
 void address_shown(struct membership *m, const struct membership_state *s);
 /* address_plan: the leader writes down what is new. address_command: VERB_ADDRESS. */

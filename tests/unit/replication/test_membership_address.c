@@ -427,6 +427,35 @@ static void third_node_introduces_them(void **state)
 	}
 }
 
+/* Two nodes move at once. The third has an empty disk, so its consent does not count. */
+static void empty_disk_introduces_them(void **state)
+{
+	(void)state;
+	for (uint8_t variant = 0; variant < 12; variant++) {
+		struct rig *r = rig_prepare(3, 0, ENGINE_HERMES);
+		const uint8_t third = variant % 3;
+		const bool is_joining = variant / 3 % 2, has_new_addresses = variant / 6;
+
+		r->lives = true;
+		rig_found(r);
+		assert_true(rig_until(r, rig_members, 7, 2 * SECOND));
+		rig_run(r, SECOND);
+		for (uint8_t n = 0; n < 3; n++) {
+			rig_kill(r, n);
+			r->node[n].ip = n == third ? r->node[n].ip : MOVED + n;
+			if (has_new_addresses)
+				r->node[third].file[n] = r->node[n].ip;
+		}
+		rig_new_disk(r, third);
+		r->node[third].joining = is_joining;
+		for (uint8_t n = 0; n < 3; n++)
+			rig_start(r, n);
+		assert_true(rig_until(r, is_agreed, (third + 1u) % 3, 20 * SECOND));
+		assert_true(rig_until(r, is_agreed, (third + 2u) % 3, SECOND));
+		rig_destroy(r);
+	}
+}
+
 /*
  * Node 0 moves. Node 1 then loses the log that recorded this, and moves too. Neither has the
  * other's address until the operator updates a peer block, on either node.
@@ -535,6 +564,7 @@ int main(void)
 		cmocka_unit_test(one_after_the_other),
 		cmocka_unit_test(the_witness_tells),
 		cmocka_unit_test(third_node_introduces_them),
+		cmocka_unit_test(empty_disk_introduces_them),
 		cmocka_unit_test(lagging_node_accepts_a_moved_peer),
 		cmocka_unit_test(clones_are_not_heard),
 		cmocka_unit_test(strangers_are_not_heard),
