@@ -190,10 +190,15 @@ bool membership_locate(struct membership *m, const struct membership_sender *fro
 static uint32_t next_ip(const struct membership *m, uint8_t node, bool lost)
 {
 	const struct membership_address *p = &m->address[node];
-	const uint32_t list[PLACES] = { p->told, p->reported_ip, lost ? m->agreed.node[node].ip : 0,
-					lost ? m->config.ip[node] : 0 };
+	uint32_t list[PLACES] = { p->told, p->reported_ip, lost ? m->agreed.node[node].ip : 0,
+				  lost ? m->config.ip[node] : 0 };
 	uint32_t at = PLACES - 1;
 
+	/* The rotation would skip every address between two equal ones. */
+	for (uint32_t i = 0; i < PLACES; i++)
+		for (uint32_t later = i + 1; later < PLACES; later++)
+			if (list[later] == list[i])
+				list[later] = 0;
 	while (at > 0 && list[at] != p->ip)
 		at--;
 	for (uint32_t i = 1; i <= PLACES; i++)
@@ -329,13 +334,14 @@ static bool is_heard(const struct membership *m, uint8_t node)
 	const struct membership_address *p = &m->address[node];
 	bool is_asking = p->stuck_ns != 0 && m->now_ns - p->stuck_ns <= m->config.detect_ns;
 
-	return p->home != 0 && (is_asking || watch_alive(m, node));
+	return p->home != 0 && p->home == p->ip && (is_asking || watch_alive(m, node));
 }
 
 /*
  * A starting node sends no reports until a majority has accepted it, so report_contact() neither
  * mentions nor reaches it. If it needs the consent of a voter whose address it lacks, only a third
  * node can introduce the two. Each question therefore gets the address of one other node, in turn.
+ * For the same reason, report_contact() never uses contact_out in the same step.
  */
 void address_on_question(struct membership *m, uint8_t asker, uint32_t count,
 			 struct membership_actions *a)

@@ -652,9 +652,12 @@ static void overhear_state(struct membership *m, const struct membership_event *
 static void overhear(struct membership *m, const struct membership_event *ev,
 		     struct membership_actions *a)
 {
+	bool is_rival =
+		split_brain_is_foreign_disk(m, ev->from, ev->disk_id) && m->rival[ev->from].data;
 	struct membership_grant g;
 
-	if (ev->message->type == MEMBERSHIP_CONTACT)
+	/* A rival cluster would supply the addresses of its own nodes. An empty disk has none. */
+	if (ev->message->type == MEMBERSHIP_CONTACT && !is_rival)
 		address_on_contact(m, ev);
 	if (ev->message->type == MEMBERSHIP_GRANT &&
 	    membership_grant_decode(ev->message->payload, ev->message->payload_bytes, &g) &&

@@ -456,6 +456,29 @@ static void empty_disk_introduces_them(void **state)
 	}
 }
 
+/* The log and the configuration file each have another outdated address of the peer. */
+static void every_known_address_is_tried(void **state)
+{
+	struct rig *r = served(3, 0, ENGINE_HERMES);
+	struct membership *m = r->node[0].service;
+	const uint32_t logged = r->node[1].ip, configured = MOVED, reported = MOVED + 1;
+	uint32_t tried = 0;
+
+	(void)state;
+	rig_kill(r, 1);
+	rig_kill(r, 2);
+	m->config.ip[1] = configured;
+	m->address[1].reported_ip = reported;
+	for (uint32_t ms = 0; ms < 10000; ms++) {
+		uint32_t ip = membership_ip(m, 1);
+
+		tried |= (ip == logged) | (ip == configured) << 1 | (ip == reported) << 2;
+		rig_run(r, RIG_MS);
+	}
+	assert_int_equal(tried, 7);
+	rig_destroy(r);
+}
+
 /*
  * Node 0 moves. Node 1 then loses the log that recorded this, and moves too. Neither has the
  * other's address until the operator updates a peer block, on either node.
@@ -565,6 +588,7 @@ int main(void)
 		cmocka_unit_test(the_witness_tells),
 		cmocka_unit_test(third_node_introduces_them),
 		cmocka_unit_test(empty_disk_introduces_them),
+		cmocka_unit_test(every_known_address_is_tried),
 		cmocka_unit_test(lagging_node_accepts_a_moved_peer),
 		cmocka_unit_test(clones_are_not_heard),
 		cmocka_unit_test(strangers_are_not_heard),
