@@ -456,6 +456,69 @@ static void empty_disk_introduces_them(void **state)
 	}
 }
 
+/* Nodes 0 and 1 have moved and cannot reach each other. Node 2 hears both, but has an empty disk. */
+static struct rig *waiting_for_introduction(void)
+{
+	struct rig *r = rig_prepare(3, 0, ENGINE_HERMES);
+
+	r->lives = true;
+	rig_found(r);
+	assert_true(rig_until(r, rig_members, 7, 2 * SECOND));
+	rig_run(r, SECOND);
+	for (uint8_t n = 0; n < 3; n++)
+		rig_kill(r, n);
+	r->node[0].ip = MOVED;
+	r->node[1].ip = MOVED + 1;
+	rig_new_disk(r, 2);
+	rig_cut(r, 0, 1, true);
+	for (uint8_t n = 0; n < 3; n++)
+		rig_start(r, n);
+	rig_run(r, 20 * SECOND);
+	assert_int_equal(r->node[0].service->address[1].reported_ip, MOVED + 1);
+	return r;
+}
+
+static void address_from_a_rival_is_ignored(void **state)
+{
+	struct rig *r = waiting_for_introduction();
+	struct membership *m = r->node[0].service;
+	struct rig_packet contact = rig_last_packet(r, 2, MEMBERSHIP_CONTACT);
+
+	(void)state;
+	while (contact.to != 0) {
+		rig_run(r, RIG_MS);
+		contact = rig_last_packet(r, 2, MEMBERSHIP_CONTACT);
+	}
+	rig_kill(r, 2);
+	rig_run(r, SECOND);
+	for (uint32_t has_data = 0; has_data < 2; has_data++) {
+		m->rival[2] =
+			(struct membership_rival) { .disk_id = contact.disk_id, .data = has_data };
+		m->address[1].reported_ip = 0;
+		rig_inject(r, contact);
+		rig_run(r, RIG_MS);
+		assert_int_equal(m->address[1].reported_ip, has_data ? 0 : MOVED + 1);
+	}
+	rig_destroy(r);
+}
+
+/* Node 2 hears node 1 at another address than the one at which node 1 proved its identity. */
+static void outdated_address_is_not_passed_on(void **state)
+{
+	struct rig *r = waiting_for_introduction();
+	struct membership_address *peer = &r->node[2].service->address[1];
+	const uint32_t outdated = MOVED + 7;
+
+	(void)state;
+	peer->home = outdated;
+	peer->incarnation++;
+	for (uint32_t ms = 0; ms < 5000; ms++) {
+		rig_run(r, RIG_MS);
+		assert_int_not_equal(r->node[0].service->address[1].reported_ip, outdated);
+	}
+	rig_destroy(r);
+}
+
 /* The log and the configuration file each have another outdated address of the peer. */
 static void every_known_address_is_tried(void **state)
 {
@@ -588,6 +651,8 @@ int main(void)
 		cmocka_unit_test(the_witness_tells),
 		cmocka_unit_test(third_node_introduces_them),
 		cmocka_unit_test(empty_disk_introduces_them),
+		cmocka_unit_test(address_from_a_rival_is_ignored),
+		cmocka_unit_test(outdated_address_is_not_passed_on),
 		cmocka_unit_test(every_known_address_is_tried),
 		cmocka_unit_test(lagging_node_accepts_a_moved_peer),
 		cmocka_unit_test(clones_are_not_heard),
