@@ -762,11 +762,13 @@ static bool is_unregistered(struct rig *r, uint32_t node)
 /*
  * Returns a cluster whose node 2 is isolated. That founder started late, and knows the disks of the
  * other nodes but not that its own is registered. Node 0 has since been formatted as a founder.
+ * The seed sets the network delays, which decide whether the leader has registered that disk.
  */
-static struct rig *with_late_founder(enum membership_engine engine)
+static struct rig *with_late_founder(enum membership_engine engine, uint32_t seed)
 {
 	struct rig *r = rig_prepare(3, 0, engine);
 
+	r->random += seed;
 	r->lives = true;
 	rig_isolate(r, 2, true);
 	rig_found(r);
@@ -788,9 +790,15 @@ static struct rig *with_late_founder(enum membership_engine engine)
 /* Such a majority would overwrite the entries that nodes 0 and 1 have committed. */
 static void a_late_founder_forms_no_majority_with_an_empty_disk(void **state)
 {
+	bool has_seen[2] = { false, false };
+
 	(void)state;
-	for (uint32_t i = 0; i < 2; i++) {
-		struct rig *r = with_late_founder(i ? ENGINE_RAFT : ENGINE_HERMES);
+	for (uint32_t i = 0; i < 2 || !has_seen[false] || !has_seen[true]; i++) {
+		struct rig *r = with_late_founder(i % 2 ? ENGINE_RAFT : ENGINE_HERMES, i);
+		bool is_registered = founding_registered(r->node[1].service) == 7;
+
+		assert_true(i < 64);
+		has_seen[is_registered] = true;
 
 		rig_isolate(r, 1, true);
 		rig_run(r, SECOND);
@@ -801,7 +809,8 @@ static void a_late_founder_forms_no_majority_with_an_empty_disk(void **state)
 		assert_true(membership_peer(r->node[2].service, 0)->incarnation <
 			    r->node[0].incarnation);
 		rig_isolate(r, 2, false);
-		rig_skip_founders(r, 1);
+		if (!is_registered)
+			rig_skip_founders(r, 1);
 		rig_run(r, 4 * SECOND);
 		assert_int_equal(membership_state(r->node[2].service)->node[3].want, WANT_DATA);
 		rig_destroy(r);
