@@ -456,7 +456,7 @@ static void empty_disk_introduces_them(void **state)
 	}
 }
 
-/* Nodes 0 and 1 have moved and cannot reach each other. Node 2 hears both, but has an empty disk. */
+/* Nodes 0 and 1 have moved and cannot reach each other. Node 2 has an empty disk. */
 static struct rig *waiting_for_introduction(void)
 {
 	struct rig *r = rig_prepare(3, 0, ENGINE_HERMES);
