@@ -817,6 +817,36 @@ static void a_late_founder_forms_no_majority_with_an_empty_disk(void **state)
 	}
 }
 
+/* A new disk cannot tell a node from another machine with the same ID, so it may be wrong. */
+static void only_a_registered_disk_reports_a_clone(void **state)
+{
+	const uint32_t verdict_at = RAFT_HEAD_BYTES + 20;
+
+	(void)state;
+	for (uint32_t is_new = 0; is_new < 2; is_new++) {
+		struct rig *r = served(5, ENGINE_RAFT);
+		struct rig_packet answer;
+
+		for (uint8_t n = 0; n < 5; n++)
+			rig_kill(r, n);
+		if (is_new)
+			rig_format(r, 1);
+		rig_start(r, 0);
+		rig_start(r, 1);
+		rig_run(r, SECOND);
+		rig_kill(r, 1);
+		answer = rig_last_packet(r, 1, MEMBERSHIP_VERDICT);
+		assert_int_equal(answer.to, 0);
+		rig_run(r, RIG_MS);
+
+		answer.data[verdict_at] = VERDICT_TWIN;
+		rig_inject(r, answer);
+		rig_run(r, RIG_MS);
+		assert_int_equal(r->node[0].service->self.verdict[1] == VERDICT_TWIN, !is_new);
+		rig_destroy(r);
+	}
+}
+
 /* It becomes a member in the first view, so it never copies anything. */
 static void a_stale_founder_becomes_current(void **state)
 {
@@ -946,6 +976,7 @@ int main(void)
 		cmocka_unit_test(voters_have_changed),
 		cmocka_unit_test(removed_ones_leave_room),
 		cmocka_unit_test(a_late_founder_forms_no_majority_with_an_empty_disk),
+		cmocka_unit_test(only_a_registered_disk_reports_a_clone),
 		cmocka_unit_test(a_stale_founder_becomes_current),
 		cmocka_unit_test(odd_payloads),
 	};
