@@ -332,9 +332,10 @@ static void report_contact(struct membership *m, struct membership_actions *a)
 static bool is_heard(const struct membership *m, uint8_t node)
 {
 	const struct membership_address *p = &m->address[node];
+	bool is_at_proven_address = p->home != 0 && p->home == p->ip;
 	bool is_asking = p->stuck_ns != 0 && m->now_ns - p->stuck_ns <= m->config.detect_ns;
 
-	return p->home != 0 && p->home == p->ip && (is_asking || watch_alive(m, node));
+	return is_at_proven_address && (is_asking || watch_alive(m, node));
 }
 
 /*
