@@ -205,7 +205,10 @@ void raft_note_result(struct raft *r, uint64_t index);
 bool raft_is_suspect(const struct raft *r);
 void raft_trust(struct raft *r);
 
-/* Whether the node must promise nothing that relies on its log, because of config.lossy_disk. */
+/*
+ * Whether the node must promise nothing that relies on its log. That applies to a stale disk until
+ * the node has regained its vote, and with config.lossy_disk also to a suspect disk.
+ */
 bool raft_withholds_promises(const struct raft *r);
 
 /* raft_renew: the next step writes term and vote once more, whether they changed or not. */

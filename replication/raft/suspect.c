@@ -28,7 +28,7 @@ void raft_trust(struct raft *r)
 
 bool raft_withholds_promises(const struct raft *r)
 {
-	return r->config.lossy_disk && (r->suspect || r->lacks_vote);
+	return r->lacks_vote || (r->config.lossy_disk && r->suspect);
 }
 
 uint8_t raft_suspect_flag(const struct raft *r)

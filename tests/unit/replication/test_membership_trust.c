@@ -216,6 +216,28 @@ static void suspect_voter_grants_no_lease(void **state)
 	rig_destroy(r);
 }
 
+/* As above, but node 1 knows that its disk is stale, so the rule needs no lossy_disks. */
+static void stale_voter_grants_no_lease(void **state)
+{
+	struct rig *r = create(3, false);
+	struct rig_copy copy = rig_copy(r, 1);
+
+	(void)state;
+	rig_isolate(r, 0, true);
+	assert_true(rig_until(r, is_writable, 6, SOON));
+	rig_kill(r, 1);
+	rig_kill(r, 2);
+	copy.forgot = true;
+	rig_put_back(r, 1, copy, false);
+	rig_isolate(r, 0, false);
+	rig_start(r, 1);
+	assert_false(rig_until(r, rig_leased, 1, 2 * SUSPECT_WAIT));
+	assert_int_equal(membership_self(r->node[1].service), LIFE_KNOWN);
+	rig_start(r, 2);
+	assert_true(rig_until(r, is_writable, 7, SUSPECT_WAIT));
+	rig_destroy(r);
+}
+
 static void restart_view_keeps_absent_members_as_standbys(void **state)
 {
 	struct rig *r = create(3, false);
@@ -270,6 +292,7 @@ int main(void)
 		cmocka_unit_test(resume_covers_only_the_running_processes),
 		cmocka_unit_test(lone_suspect_member_does_not_resume),
 		cmocka_unit_test(suspect_voter_grants_no_lease),
+		cmocka_unit_test(stale_voter_grants_no_lease),
 		cmocka_unit_test(restart_view_keeps_absent_members_as_standbys),
 		cmocka_unit_test(drain_waits_for_reconciliation),
 	};
