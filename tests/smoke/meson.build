@@ -66,6 +66,7 @@ smoke_tests = {
     'removed': {'timeout': 120},
     'rot': {'timeout': 180},
     'salvage': {'timeout': 180},
+    'stale_disks': {'timeout': 240},
     'start': {'timeout': 120},
     'survivors': {'timeout': 120},
     'unreadable': {'timeout': 90},
