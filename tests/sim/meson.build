@@ -247,6 +247,9 @@ if not meson.is_cross_build()
   test('sim_inv_needs_memory', cairn_sim, suite: 'sim', args: ['--seed', '10087'])
   # In a read-only view, a shadow repeats a commit and restarts before its copy is durable.
   test('sim_shadow_repeats_commit', cairn_sim, suite: 'sim', args: ['--seed', '2930630192'])
+  # A node copies from a disk that has rolled back. Two of three disks are then stale, so the cluster
+  # stops, and an unsafe recovery continues from the third.
+  test('sim_rollback_spreads', cairn_sim, suite: 'sim', args: ['--seed', '4030324445608'])
   test('sim_hot', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,
     args: ['--only', 'hot', '--seeds', '8', '--combined-min', '1000'])
   test('sim_settings', python, suite: 'sim', args: [files('settings.py'), cairn_sim])

@@ -202,19 +202,28 @@ static bool must_serve_reads(struct sim *s)
 	return has_member;
 }
 
+static bool has_loss_spread(const struct sim *s)
+{
+	for (uint8_t n = 0; n < s->plan.nodes; n++)
+		if (sim_loss_has_spread_to(s, n))
+			return true;
+	return false;
+}
+
 bool sim_availability_is_lost(struct sim *s)
 {
 	bool may_lose_data =
 		s->at_risk || s->plan.service.copies_min == 1 || s->service.newest.copies_min == 1;
+	bool may_lose_quorum = s->late_damage || s->loss.copiers != 0;
 	enum sim_exemption exemption;
 
-	if (s->overlaps.damaged_disks == 0 || (!may_lose_data && !s->late_damage))
+	if (s->overlaps.damaged_disks == 0 || (!may_lose_data && !may_lose_quorum))
 		return false;
 	sim_image_read_all(s);
 	exemption = sim_quorum_exemption(s, UINT8_MAX);
 	sim_trace(s, "the cluster has not recovered: %s", sim_exemption_text(exemption));
 	if (exemption == EXEMPT_NO_QUORUM || exemption == EXEMPT_NO_SHARD_QUORUM)
-		return s->at_risk || s->late_damage;
+		return s->at_risk || s->late_damage || has_loss_spread(s);
 	return may_lose_data &&
 	       (exemption == EXEMPT_DATA_MISSING || exemption == EXEMPT_UNPROVABLE);
 }

@@ -43,7 +43,8 @@ void sim_availability_start(struct sim *s, uint8_t absent);
 
 /*
  * Test whether disk faults have destroyed more than the cluster can recover from. That is accepted
- * only with copies_min 1, s->at_risk or s->late_damage. All other faults are survivable.
+ * only with copies_min 1, s->at_risk or s->late_damage, or if a silent rollback has spread to
+ * another disk (sim_loss_has_spread_to). All other faults are survivable.
  */
 bool sim_availability_is_lost(struct sim *s);
 

@@ -178,10 +178,27 @@ static void look_exposure(struct sim *s, uint8_t node, const struct view *v)
 		return;
 	s->loss.is_exposed = true;
 	s->loss.exposed_epoch = v->epoch;
+	s->loss.exposed = v->members;
 	sim_image_read_all(s);
 	sim_trace(s, "members %02x serve from disks that have rolled back", v->members);
 	if (sim_quorum_missing_keys(s, v->members) != 0)
 		begin(s, SIM_NONE, v->members, "the members lack an acknowledged write");
+}
+
+/* Only a read-only view has standbys, which can later show that the copied data is stale. */
+static void track_copier(struct sim *s, uint8_t node, const struct view *v)
+{
+	bool is_shadow =
+		(v->shadows & sim_bit(node)) && v->incarnation[node] == s->node[node].incarnation;
+	bool has_other_donor = (v->members & ~(s->loss.exposed | s->loss.copiers)) != 0;
+
+	if (s->loss.is_exposed && v->read_only && is_shadow && !has_other_donor)
+		s->loss.copiers |= sim_bit(node);
+}
+
+bool sim_loss_has_spread_to(const struct sim *s, uint8_t node)
+{
+	return (s->loss.copiers & sim_bit(node)) && sim_image_of(s, node)->forgot;
 }
 
 bool sim_loss_explains_any(struct sim *s, const char *violation)
@@ -243,6 +260,7 @@ void sim_loss_poll(struct sim *s, uint8_t node)
 		loss->node[node].length = m->health.began;
 	track_memory(s, node, m);
 	look_exposure(s, node, &m->view);
+	track_copier(s, node, &m->view);
 	loss->is_possible &= rolled_back(s) != 0;
 	if (is_alarmed(s, node) && !loss->has_begun)
 		check_cause(s, node, sim_loss_alarm_remains(s, node));

@@ -39,6 +39,8 @@ struct sim_loss {
 	bool is_exposed;  /* Hermes has served from rolled-back disks alone */
 	bool has_begun;
 	uint32_t exposed_epoch;
+	uint8_t exposed; /* bitmap of the members of that view */
+	uint8_t copiers; /* bitmap of the nodes that copied from them in a read-only view */
 	/* After a rollback with all nodes down: the first poll since, and the elections until then.
 	 */
 	bool is_cold;
@@ -63,6 +65,13 @@ bool sim_loss_explains(struct sim *s, uint8_t node, uint32_t group);
 
 /* The same for a violation that concerns data, which only an exposed rollback explains. */
 bool sim_loss_explains_any(struct sim *s, const char *violation);
+
+/*
+ * Test whether the node's disk is marked as stale, and it has copied its data from members that had
+ * all rolled back. No fault has touched such a disk, but it lacks what they lack, and a returning
+ * standby can show that. The caller must have read the disk.
+ */
+bool sim_loss_has_spread_to(const struct sim *s, uint8_t node);
 
 /* Test whether a running node stays out because it has evidence. */
 bool sim_loss_has_alarm(const struct sim *s);

@@ -15,8 +15,9 @@ static uint8_t intact_disks(const struct sim *s)
 
 	for (uint8_t n = 0; n < s->plan.nodes; n++) {
 		const struct sim_image *image = sim_image_of(s, n);
-		/* A forgot flag is no excuse on a disk that no fault has touched. */
-		bool forgot = image->forgot && s->node[n].durability.fault_ns != 0;
+		/* A forgot flag is no excuse on a disk that no fault has affected. */
+		bool forgot = (image->forgot && s->node[n].durability.fault_ns != 0) ||
+			      sim_loss_has_spread_to(s, n);
 
 		if (image->readable && !forgot && !s->node[n].lost_state && !s->node[n].old &&
 		    !s->node[n].damaged &&

@@ -226,14 +226,29 @@ static bool force(struct sim *s, uint8_t node, bool salvages)
 	return recover_in_place(s, &rng, sim_bit(node));
 }
 
+/* The first node whose disk is not marked as stale, as cairnutil inspect would recommend. */
+static uint8_t first_choice(struct sim *s)
+{
+	for (uint8_t n = 0; n < s->plan.nodes; n++)
+		if (!s->node[n].witness && !sim_image_read(s, n)->forgot)
+			return n;
+	return 0;
+}
+
 uint32_t sim_recovery_force(struct sim *s)
 {
-	for (uint32_t i = 0; i < 2u * s->plan.nodes; i++) {
-		uint8_t node = (uint8_t)(i % s->plan.nodes);
+	uint8_t first = first_choice(s);
 
-		if (!force(s, node, i >= s->plan.nodes))
+	for (uint32_t i = 0; i < 2u * s->plan.nodes; i++) {
+		uint8_t node = (uint8_t)((first + i) % s->plan.nodes);
+		bool salvages = i >= s->plan.nodes;
+
+		if (!force(s, node, salvages))
 			continue;
-		sim_trace(s, "%s of node %u", i == node ? "unsafe recovery" : "salvage", node);
+		sim_image_read_all(s);
+		sim_trace(s, "%s of node %u; outdated keys: %u",
+			  salvages ? "salvage" : "unsafe recovery", node,
+			  sim_quorum_missing_keys(s, sim_bit(node)));
 		s->overlaps.unsafe_recoveries++;
 		s->service.newest = *sim_survivor_state();
 		s->service.node[node].disk_id = s->service.newest.node[node].disk_id;
