@@ -250,6 +250,9 @@ if not meson.is_cross_build()
   # A node copies from a disk that has rolled back. Two of three disks are then stale, so the cluster
   # stops, and an unsafe recovery continues from the third.
   test('sim_rollback_spreads', cairn_sim, suite: 'sim', args: ['--seed', '4030324445608'])
+  # Three throttled transfers run in turn, and short ranges make each copy its keys several times.
+  test('sim_short_ranges', cairn_sim, suite: 'sim', timeout: 300,
+    args: ['--seed', '1214076871166', '--with', 'crash,move,overlap'])
   test('sim_hot', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,
     args: ['--only', 'hot', '--seeds', '8', '--combined-min', '1000'])
   test('sim_settings', python, suite: 'sim', args: [files('settings.py'), cairn_sim])

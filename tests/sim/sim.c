@@ -350,9 +350,10 @@ uint64_t sim_recovery_bound_ns(const struct sim *s)
 	uint64_t rate = s->plan.worker.join_bytes_per_s;
 	/* Lease renewals outlast the faults, and each Raft snapshot pass only halves their rate. */
 	uint64_t passes = sim_is_raft(s) && s->plan.lease_tick_ns != 0 ? 3 : 1;
+	uint64_t pass_bytes = TRANSFER_BYTES + sim_ballast_transfer_bytes(&s->plan);
 
 	if (rate != 0)
-		ns += s->plan.nodes * passes * TRANSFER_BYTES * 1000000000ull / rate;
+		ns += s->plan.nodes * passes * pass_bytes * 1000000000ull / rate;
 	if (s->plan.service.on)
 		ns += 33 * s->plan.service.holddown_ns + (sim_overlap_is_on(s) ? 0 : SLOW_FADES_NS);
 	return ns;

@@ -151,6 +151,21 @@ uint32_t sim_ballast_bytes(const struct plan *plan, uint64_t seed, uint32_t key,
 	return draw_bytes(plan, key, &r);
 }
 
+/*
+ * A donor ends a response only at a multiple of STORE_WALK_RANGE, which is the length of a range in
+ * production. With the shorter ranges of some seeds, the last response for each range continues
+ * into the following ranges, so the receiver copies the same keys several times.
+ */
+uint64_t sim_ballast_transfer_bytes(const struct plan *p)
+{
+	uint64_t places = p->worker.join_places != 0 ? p->worker.join_places : STORE_WALK_RANGE;
+	uint64_t ranges = p->ballast / p->workers / places;
+	uint64_t copies = p->ballast / p->shards + ranges * WALK_MAX;
+	uint64_t large_bytes = (uint64_t)p->ballast_large_max * p->ballast_large_ppm / 1000000;
+
+	return copies * (VALUE_BYTES_MAX + large_bytes);
+}
+
 /* Returns the value's length. `out` must fit the largest value. */
 static uint32_t value_of(const struct sim *s, uint32_t key, uint32_t number, uint8_t *out)
 {

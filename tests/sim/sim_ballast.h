@@ -29,6 +29,9 @@ void sim_ballast_reset(struct sim *s);
 /* sim_ballast_bytes: of the value that the write with this number gives the key. */
 uint32_t sim_ballast_bytes(const struct plan *plan, uint64_t seed, uint32_t key, uint32_t number);
 
+/* Estimate the bytes of these keys that one pass of a state transfer copies for one shard. */
+uint64_t sim_ballast_transfer_bytes(const struct plan *p);
+
 /* Write the name of a key to out and return its length. */
 uint32_t sim_ballast_name(const struct plan *p, uint32_t key, char out[SIM_BALLAST_NAME_BYTES]);
 
