@@ -367,6 +367,18 @@ static void see_witness(struct sim *s)
 		s->node[node].blank = false;
 }
 
+/*
+ * A removed node with an older release receives the state with a lower cluster version, so that it
+ * can decode it (version_adapt_state). The version decides whether a restart view is read-only.
+ */
+static void undo_adaptation(struct sim *s, uint8_t want, struct view *v)
+{
+	const struct view *agreed = sim_service_of(s, v->epoch);
+
+	if (want == WANT_NONE && agreed && v->version < agreed->version)
+		v->read_only = agreed->read_only;
+}
+
 static void see_state(struct sim *s, uint8_t node, const struct membership *m)
 {
 	struct sim_service_node *n = &s->service.node[node];
@@ -401,6 +413,7 @@ static void see_state(struct sim *s, uint8_t node, const struct membership *m)
 	}
 	if (state->epoch != 0) {
 		membership_view(state, &v);
+		undo_adaptation(s, state->node[node].want, &v);
 		check_same(s, node, &v);
 	}
 }
