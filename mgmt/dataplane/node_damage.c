@@ -190,7 +190,8 @@ static int check_extent(const struct node_worker *w, const char *path)
 		  w->node->config->node_runtime);
 	if (!peers)
 		return 0;
-	node_floor_write(w->node, w->node->incarnation, true);
+	/* If the log is an older copy, so is the incarnation in its superblock. */
+	node_floor_write(w->node, w->node->incarnation + UNHEARD_STARTS, true);
 	return -ERESTART;
 }
 

@@ -573,6 +573,18 @@ static bool is_new_disk(const struct membership *m, const struct membership_even
 	       (disk_id != 0 || (split_brain_has_data(m) && ev->message->log_term <= 1));
 }
 
+/*
+ * Returns the incarnation above which this node restarts. A stale disk does not know which
+ * incarnations it has used, and the peer that detected it may have missed the latest ones. If the
+ * node reused one that a view names, it would pass for that member without catching up.
+ */
+static uint32_t restart_floor(const struct membership *m, uint32_t heard)
+{
+	uint32_t floor = max_u32(min_u32(heard, INCARNATION_MAX), m->config.incarnation);
+
+	return m->self.forgot ? floor + UNHEARD_STARTS : floor;
+}
+
 static void on_answer(struct membership *m, const struct membership_event *ev,
 		      struct membership_actions *a)
 {
@@ -615,7 +627,7 @@ static void on_answer(struct membership *m, const struct membership_event *ev,
 	/* One that took part must end; one that did not may wait for the other's end. */
 	if (v.verdict == VERDICT_FORGOT || v.verdict == VERDICT_LOW ||
 	    (v.verdict == VERDICT_TWIN && identity_is_known(m)))
-		membership_want_restart(m, max_u32(v.floor, m->config.incarnation), a);
+		membership_want_restart(m, restart_floor(m, v.floor), a);
 }
 
 /* consent: nothing that it has said, or could say, speaks against this node. */

@@ -25,6 +25,12 @@
 
 struct membership;
 
+/*
+ * A node is assumed to start at most this often without a given peer hearing from it. A node whose
+ * disk does not record its latest incarnation skips this many, so that it never reuses one.
+ */
+#define UNHEARD_STARTS 256u
+
 /* membership_life: a number for a process, from a random one. */
 #define MEMBERSHIP_LIFE_MIN 0x800000u
 static inline uint32_t membership_life(uint32_t random)

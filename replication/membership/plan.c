@@ -11,7 +11,6 @@
 #include "replication/membership/split_brain.h"
 
 #define HAND_OVERS_MAX 3u
-#define UNHEARD_STARTS 256u /* more often no process starts before anybody hears of it */
 #define VOTE_ELECTIONS 10u  /* election timeouts for which a promotion waits for the vote */
 #define LATE_EVICTIONS 4u   /* who lacks processor time is held down as if it were the 4th time */
 

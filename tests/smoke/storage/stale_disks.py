@@ -3,6 +3,7 @@
 """stale_disks.py BUILD_DIR: nodes start from older copies of their disks, which a peer detects.
 
 - One stale node must not help an excluded member to serve reads.
+- A stale node must not pass for the member that it was after the copy had been taken.
 - Two stale nodes of three cannot regain their votes. The cluster must stop, health must name the
   remedy, and that remedy must keep every write that the third disk holds. The test follows
   docs/guides/unsafe-recovery.md.
@@ -138,6 +139,36 @@ def excluded_member_serves_nothing(lab):
         expect(exported(lab, node) == OLD | {"key1": "new"}, f"node {node} lacks the write")
 
 
+def incarnation(lab, node):
+    members = lab.status(*lab.socket(node))["members"]
+    return next(int(member["incarnation"]) for member in members if member["node"] == node)
+
+
+def stale_node_catches_up_again(lab):
+    """Node 2 rejoins in an incarnation that node 1 never sees. Only node 1 detects the copy."""
+    write(lab, OLD)
+    take_copy(lab, 2)
+    lab.ctl("lab", "kill", 2, code=0)
+    lab.ctl("kv", "put", "key1", "old", "--timeout", "30s", code=0)
+    lab.ctl("lab", "partition", "0,2|1", code=0)
+    start(lab, (2,))
+    until(lambda: lab.ctl("kv", "put", "key1", "new", "--node", 2).code == 0, 60, "writes resume")
+    used = incarnation(lab, 2)
+    for node in (0, 2):
+        lab.ctl("lab", "kill", node, code=0)
+    restore_copy(lab, 2)
+    lab.ctl("lab", "partition", "off", code=0)
+    start(lab, (2,))
+    await_health(lab, "CAIRN-0127", "2 of 3 voters", options=lab.socket(2))
+    start(lab, (0,))
+    first = until(lambda: lab.ctl("kv", "get", "key1", "--node", 2).out, 60, "node 2 serves")
+    expect(first == "new\n", f"node 2 serves a stale value: {first}")
+    lab.serving(60)
+    expect(incarnation(lab, 2) > used, f"node 2 has resumed as incarnation {used}")
+    for node in NODES:
+        expect(exported(lab, node) == OLD | {"key1": "new"}, f"node {node} lacks the write")
+
+
 def stale_majority_is_recovered(lab):
     make_disks_stale(lab)
     expect_safe_stop(lab)
@@ -151,7 +182,8 @@ def stale_majority_is_recovered(lab):
 
 
 def test(build, _):
-    for scenario in (excluded_member_serves_nothing, stale_majority_is_recovered):
+    for scenario in (excluded_member_serves_nothing, stale_node_catches_up_again,
+                     stale_majority_is_recovered):
         with Lab(build) as lab:
             lab.up("--nodes", len(NODES), "--wal-bytes", "16MiB", "--keys", 10000)
             scenario(lab)
