@@ -436,6 +436,16 @@ static bool hold_lost_writes(struct sim *s, uint8_t nodes)
 	return true;
 }
 
+/* A node that the cluster has removed need not report the alarm. */
+static bool must_know_alarm(const struct sim *s, uint8_t peer, uint8_t node)
+{
+	const struct membership *m = sim_node_service(s, peer);
+
+	if (!m || membership_self(m) != LIFE_KNOWN || m->agreed.node[peer].want == WANT_NONE)
+		return false;
+	return (m->reach & sim_bit(node)) && !sim_move_is_pending(s);
+}
+
 static void check_alarm(struct sim *s, uint8_t node)
 {
 	const struct membership *m = sim_node_service(s, node);
@@ -456,8 +466,7 @@ static void check_alarm(struct sim *s, uint8_t node)
 	for (uint8_t n = 0; n < s->plan.nodes; n++) {
 		const struct membership *peer = sim_node_service(s, n);
 
-		if (peer && membership_self(peer) == LIFE_KNOWN && (peer->reach & sim_bit(node)) &&
-		    !sim_move_is_pending(s) && !(membership_evidence(peer) & sim_bit(node)))
+		if (must_know_alarm(s, n, node) && !(membership_evidence(peer) & sim_bit(node)))
 			fail(s, node, "a peer does not know of its alarm");
 	}
 }
