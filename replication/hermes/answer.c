@@ -67,12 +67,26 @@ void answer_op(struct replica *r, struct actions *a, const struct op *op,
 }
 
 /*
+ * A client takes these responses to a retry as temporary, and leaves the node only if every copy of
+ * the retry got one. A recorded refusal never changes, so one lost packet would keep the client
+ * here until its timeout. A transaction's program may leave the node in any case.
+ */
+static bool holds_up_retry(const struct replica *r, const struct wire_message *request,
+			   enum status status)
+{
+	bool is_refusal =
+		status == STATUS_BUSY || status == STATUS_NO_SPACE || status == STATUS_NOT_SERVING;
+
+	return is_refusal && request->type != WIRE_TXN && !replica_is_first_asked(r, request);
+}
+
+/*
  * Resends a recorded outcome. A refusal that was based on reading the key is valid only if the
  * lease is known to have held at that time. This is the case if the view is unchanged and the node
  * holds a lease for it now.
  */
-void answer_again(struct replica *r, const struct session *s, const struct session_outcome *o,
-		  struct actions *a)
+void answer_again(struct replica *r, const struct wire_message *request, const struct session *s,
+		  const struct session_outcome *o, struct actions *a)
 {
 	bool valid = !o->lease || (o->view_count == r->view_count && view_may_answer(r));
 	struct wire_message m = {
@@ -82,8 +96,14 @@ void answer_again(struct replica *r, const struct session *s, const struct sessi
 		.id = o->request,
 	};
 
-	/* Only a final outcome is repeated, so that all duplicates get the same response. */
+	/* Only a final outcome is repeated, so that no duplicate contradicts an earlier response.
+	 */
 	must_dbg(o->fate == OUTCOME_DONE);
+	/* UNKNOWN tells the client that this node will not execute the request, so it moves on. */
+	if (holds_up_retry(r, request, (enum status)m.status)) {
+		m.status = STATUS_UNKNOWN;
+		m.ts = (struct op_ts) { 0, 0 };
+	}
 	if (o->has_number) {
 		m.value = (const uint8_t *)&o->number;
 		m.value_bytes = 8;

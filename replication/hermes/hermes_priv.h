@@ -399,8 +399,8 @@ void answer_op(struct replica *r, struct actions *a, const struct op *op,
 	       const struct wire_message *result, bool lease);
 /* answer_committed: the same for an update that is on every replica's disk. */
 void answer_committed(struct replica *r, struct actions *a, const struct op *op);
-void answer_again(struct replica *r, const struct session *s, const struct session_outcome *o,
-		  struct actions *a);
+void answer_again(struct replica *r, const struct wire_message *request, const struct session *s,
+		  const struct session_outcome *o, struct actions *a);
 
 /* ---- view.c ---------------------------------------------------------------------------------- */
 

@@ -345,7 +345,7 @@ static void on_update(struct replica *r, const struct event *ev, struct session 
 		return;
 	case SESSION_DONE:
 		r->counters.duplicate_requests++;
-		answer_again(r, s, o, a);
+		answer_again(r, m, s, o, a);
 		return;
 	case SESSION_RUNNING:
 		on_running(r, ev, a);

@@ -255,6 +255,9 @@ if not meson.is_cross_build()
     args: ['--seed', '1214076871166', '--with', 'crash,move,overlap'])
   # A removed node of release 0.3.0 learns of a restart view that raises the cluster version.
   test('sim_adapted_state', cairn_sim, suite: 'sim', args: ['--seed', '1663196638702'])
+  # A node has refused a retry, and the client has lost some of its responses.
+  test('sim_refused_retry', cairn_sim, suite: 'sim',
+    args: ['--seed', '2108512030916', '--with', 'baddisk,olddisk,overlap'])
   test('sim_hot', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,
     args: ['--only', 'hot', '--seeds', '8', '--combined-min', '1000'])
   test('sim_settings', python, suite: 'sim', args: [files('settings.py'), cairn_sim])

@@ -233,6 +233,25 @@ static void a_node_that_is_out_decides_nothing(void **state)
 	status_is(2, 1, STATUS_NOT_SERVING);
 }
 
+/* The refusal is final, although its cause passes. The client must learn that, and move on. */
+static void a_refused_retry_is_released(void **state)
+{
+	(void)state;
+	without(0);
+	rig_put(1, KEY, 1, "x");
+	rig_retry(1, WIRE_PUT, KEY, 2, "y", writer_make(0, 1)); /* waits for the key */
+	replica_set_space(rig_nodes[1].r, SPACE_OLD_FULL, 1);
+	rig_settle();
+	status_is(2, 1, STATUS_NO_SPACE);
+	replica_set_space(rig_nodes[1].r, SPACE_OK, 1);
+	rig_retry(1, WIRE_PUT, KEY, 2, "y", writer_make(0, 1));
+	rig_settle();
+	status_is(2, 2, STATUS_UNKNOWN);
+	rig_retry(2, WIRE_PUT, KEY, 2, "y", writer_make(0, 1));
+	rig_settle();
+	status_is(2, 3, STATUS_OK);
+}
+
 static void the_same_node_in_the_same_incarnation_is_no_retry(void **state)
 {
 	(void)state;
@@ -352,6 +371,7 @@ int main(void)
 		CASE(a_retried_delete_of_nothing),
 		CASE(a_retry_after_an_eviction_is_refused),
 		CASE(a_node_that_is_out_decides_nothing),
+		CASE(a_refused_retry_is_released),
 		CASE(the_same_node_in_the_same_incarnation_is_no_retry),
 		CASE(outcomes_are_not_mixed_up_between_keys),
 		CASE(outcomes_survive_a_restart),
