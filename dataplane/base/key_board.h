@@ -36,6 +36,8 @@ struct key_exchange {
 	_Atomic uint64_t current_until_ns; /* from this time on, only local clients are served */
 	/* Written by worker 0. */
 	_Atomic uint8_t keyless_peers; /* see struct guard */
+	/* The view service has its vote, so the voters in its published status are not stale. */
+	_Atomic bool has_vote;
 	/* See guard_config.old_uses. The managing thread resets the entries to 0. */
 	_Atomic uint64_t old_uses[KEYRING_CLIENTS_MAX];
 };

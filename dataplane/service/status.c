@@ -217,6 +217,9 @@ void view_service_housekeep(struct view_service *s)
 	send_gossip(s);
 	send_pulses(s);
 	if (key_exchange_of(s)) {
+		atomic_store_explicit(&key_exchange_of(s)->has_vote,
+				      !raft_lacks_vote(membership_raft(s->membership)),
+				      memory_order_release); /* after the status */
 		send_key_mail(s, &key_exchange_of(s)->keys, KEY_MAIL_TYPE);
 		send_key_mail(s, &key_exchange_of(s)->shared, SHARED_MAIL_TYPE);
 	}

@@ -91,7 +91,8 @@ int key_file_load_state(const char *path, struct keyring *k, struct key_ballots 
 		ballots->accepted = strtoull(end, &end, 10);
 		ballots->cluster = strtoull(end, &end, 10);
 		ballots->incarnation = strtoull(end, &end, 10);
-		ballots->ignored = strtoull(end, NULL, 10);
+		ballots->ignored = strtoull(end, &end, 10);
+		ballots->forgotten = strtoull(end, NULL, 10);
 	}
 	release(text, KEYRING_TEXT_BYTES);
 	return rc;
@@ -195,10 +196,11 @@ int key_file_save_state(const char *path, const struct keyring *k, struct key_ba
 			struct problem *p)
 {
 	char *text = allocate(KEYRING_TEXT_BYTES), spare[PATH_MAX];
-	size_t bytes = (size_t)snprintf(
-		text, 256, BALLOTS " %" PRIu64 " %" PRIu64 " %" PRIu64 " %" PRIu64 " %" PRIu64 "\n",
-		ballots.promised, ballots.accepted, ballots.cluster, ballots.incarnation,
-		ballots.ignored);
+	size_t bytes = (size_t)snprintf(text, 256,
+					BALLOTS " %" PRIu64 " %" PRIu64 " %" PRIu64 " %" PRIu64
+						" %" PRIu64 " %" PRIu64 "\n",
+					ballots.promised, ballots.accepted, ballots.cluster,
+					ballots.incarnation, ballots.ignored, ballots.forgotten);
 	int error, fd;
 
 	bytes += keyring_format(k, text + bytes);

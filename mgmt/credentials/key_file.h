@@ -36,7 +36,12 @@ struct key_ballots {
 	uint64_t promised, accepted;   /* see mgmt/credentials/key_sync.h */
 	uint64_t cluster, incarnation; /* of the process that saved it */
 	uint64_t ignored; /* fingerprint of the configured file that the node last ignored, or 0 */
+	uint64_t forgotten; /* FORGOTTEN_* bits; releases before 0.7.0 neither read nor write it */
 };
+
+/* The registers that have not relearned their state since the disk was found to be stale. */
+enum { FORGOTTEN_KEYS = 1, FORGOTTEN_SHARED = 2 };
+
 int key_file_load_state(const char *path, struct keyring *k, struct key_ballots *ballots,
 			struct problem *p);
 int key_file_save_state(const char *path, const struct keyring *k, struct key_ballots ballots,

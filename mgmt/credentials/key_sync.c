@@ -96,6 +96,9 @@ bool key_sync_resume(struct keyring *keys, struct key_ballots *stored, const str
 	bool had_accepted = stored->accepted != 0;
 	struct keyring next;
 
+	/* Formatting and unsafe recovery start a new cluster from the surviving revisions. */
+	if (incarnation == 0 || stored->cluster != cluster)
+		stored->forgotten = 0;
 	/* A newly formatted node with an unrelated file belongs to another cluster. */
 	if (!had_accepted || (incarnation == 0 && !key_history_is_related(file, keys))) {
 		*keys = *file;
@@ -194,6 +197,7 @@ void key_sync_init(struct key_sync *s, uint8_t node, const struct keyring *keys,
 	set_keys(s, keys);
 	s->paxos.own.promised = stored.promised;
 	s->paxos.own.accepted = stored.accepted;
+	s->paxos.has_forgotten = stored.forgotten & FORGOTTEN_KEYS;
 }
 
 /* ---- agreement ------------------------------------------------------------------------------- */
@@ -213,7 +217,7 @@ static const struct keyring *consider(struct key_sync *s, const struct keyring *
 		return NULL;
 	else if (credential_common_secrets(&file->node.credential, &s->keys.node.credential) == 0)
 		restart_from(s, file);
-	else if (is_manual(s) && s->paxos.fetch.digest == 0)
+	else if (is_manual(s) && s->paxos.fetch.digest == 0 && !s->paxos.has_forgotten)
 		accept_file(s, paxos_next_ballot(&s->paxos), file);
 	else
 		return file;
@@ -223,14 +227,16 @@ static const struct keyring *consider(struct key_sync *s, const struct keyring *
 void key_sync_advance(struct key_sync *s, const struct keyring *file)
 {
 	struct paxos *r = &s->paxos;
+	uint32_t keyless = r->cluster.alive & r->cluster.keyless;
 
 	paxos_catch_up(r);
+	paxos_relearn(r, s->keys.nodes_required ? 0 : keyless);
 	file = file ? consider(s, file) : NULL;
 	if (paxos_run_round(r, file != NULL) && file)
 		accept_file(s, r->ballot, file);
 	/* Where manual peers are needed for a majority, the administrator copies the revision. */
 	paxos_conclude(r, is_manual(s) && !r->unsaved ? 1u << r->node | key_sync_manual(s) : 0,
-		       s->keys.nodes_required ? 0 : r->cluster.alive & r->cluster.keyless);
+		       s->keys.nodes_required ? 0 : keyless);
 }
 
 /* ---- reporting ------------------------------------------------------------------------------- */

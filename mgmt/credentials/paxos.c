@@ -12,6 +12,8 @@ enum {
 	MESSAGE_UNSAVED = 1, /* the sender's state is not durable, so it is no vote */
 	MESSAGE_ASK = 2,     /* respond immediately */
 	MESSAGE_CHUNK = 4,   /* `data` is the text at `offset`; otherwise it is the owner's note */
+	/* See paxos.has_forgotten. Release 0.6.0 ignores it, so MESSAGE_UNSAVED is set too. */
+	MESSAGE_FORGOTTEN = 8,
 };
 
 /* On the wire: a random salt, this structure up to the end of its data, a zero nonce and a tag. */
@@ -56,6 +58,13 @@ static bool outranks(const struct paxos_acceptor *a, const struct paxos_acceptor
 static bool is_heard(const struct paxos *s, uint8_t n)
 {
 	return s->peer[n].speaks && s->now_ns - s->peer[n].heard_ns < PAXOS_QUIET_NS;
+}
+
+static bool may_have_forgotten(const struct paxos *s, uint8_t n)
+{
+	if (n == s->node)
+		return s->has_forgotten;
+	return s->peer[n].has_forgotten || (s->peer[n].unsaved && s->kind->may_forget);
 }
 
 uint32_t paxos_reachable(const struct paxos *s)
@@ -229,6 +238,7 @@ void paxos_receive(struct paxos *s, uint8_t from, const struct key_mail *mail)
 	p->heard_ns = s->now_ns;
 	p->speaks = true;
 	p->unsaved = m.flags & MESSAGE_UNSAVED;
+	p->has_forgotten = m.flags & MESSAGE_FORGOTTEN;
 	p->wants = m.wanted_digest == s->own.digest && m.wanted_offset < s->own.text_bytes;
 	p->wanted_offset = m.wanted_offset;
 	if (p->wants)
@@ -277,6 +287,8 @@ bool paxos_output(struct paxos *s, uint8_t to, struct key_mail *ret_mail)
 	p->due = false;
 	p->sent_ns = s->now_ns;
 	m.flags = (s->unsaved ? MESSAGE_UNSAVED : 0) | (is_heard(s, to) ? 0 : MESSAGE_ASK);
+	if (s->has_forgotten)
+		m.flags |= MESSAGE_FORGOTTEN | MESSAGE_UNSAVED;
 	if (to == s->fetch.from) {
 		m.wanted_digest = s->fetch.digest;
 		m.wanted_offset = s->fetch.bytes;
@@ -320,6 +332,32 @@ void paxos_catch_up(struct paxos *s)
 }
 
 /*
+ * Returns true if every majority of the voters includes an intact node. Otherwise, all voters must
+ * have been heard, so that no disk holds anything newer.
+ */
+static bool covers(uint32_t voters, uint32_t intact, uint32_t heard)
+{
+	return !is_majority(voters, ~intact) || (voters & ~heard) == 0;
+}
+
+void paxos_relearn(struct paxos *s, uint32_t abstaining)
+{
+	const struct key_cluster *c = &s->cluster;
+	uint32_t heard = paxos_reachable(s) | abstaining, intact = heard;
+	bool knows_voters = c->voters != 0 && !c->may_be_outdated;
+
+	if (!s->has_forgotten || !knows_voters || s->fetch.digest != 0)
+		return;
+	for (uint8_t n = 0; n < NODES_MAX; n++)
+		if (may_have_forgotten(s, n) && !(abstaining >> n & 1))
+			intact &= ~(1u << n);
+	if (!covers(c->voters, intact, heard) || !covers(c->voters_old, intact, heard))
+		return;
+	s->has_forgotten = false;
+	state_changed(s);
+}
+
+/*
  * Returns the bitmap of the nodes that have durably promised this ballot and no higher one. If
  * `accepted`, they must have accepted it. Otherwise, they must hold nothing that this node lacks.
  */
@@ -347,6 +385,8 @@ bool paxos_run_round(struct paxos *s, bool proposal)
 {
 	uint16_t jitter;
 
+	if (s->has_forgotten)
+		return false;
 	if (s->ballot != 0 && s->ballot == s->own.promised && s->ballot > s->own.accepted) {
 		/* A majority must have promised, and hold no newer text than this node. */
 		if (s->unsaved || !paxos_is_quorum(s, votes_for(s, s->ballot, false)))
@@ -378,13 +418,13 @@ bool paxos_run_round(struct paxos *s, bool proposal)
  */
 static void renew_lease(struct paxos *s, uint32_t confirming)
 {
-	s->peer[s->node].confirmed_ns = s->now_ns;
+	if (!s->has_forgotten)
+		s->peer[s->node].confirmed_ns = s->now_ns;
 	for (uint8_t n = 0; n < NODES_MAX; n++) {
 		struct paxos_peer *p = &s->peer[n];
-		bool may_have_forgotten = p->unsaved && s->kind->may_forget;
 		bool has_newer = p->state.digest != s->own.digest && outranks(&p->state, &s->own);
 
-		if (p->speaks && !may_have_forgotten && !has_newer)
+		if (p->speaks && !may_have_forgotten(s, n) && !has_newer)
 			p->confirmed_ns = max_u64(p->confirmed_ns, p->echo_ns);
 		if (confirming >> n & 1)
 			p->confirmed_ns = s->now_ns;
@@ -403,8 +443,11 @@ static void renew_lease(struct paxos *s, uint32_t confirming)
 
 void paxos_conclude(struct paxos *s, uint32_t voting, uint32_t confirming)
 {
-	if (!s->committed && s->own.accepted != 0 &&
-	    paxos_is_quorum(s, votes_for(s, s->own.accepted, true) | voting)) {
+	uint32_t votes = votes_for(s, s->own.accepted, true) | voting;
+
+	if (s->has_forgotten)
+		votes &= ~(1u << s->node);
+	if (!s->committed && s->own.accepted != 0 && paxos_is_quorum(s, votes)) {
 		s->committed = true;
 		s->commit_ns = s->now_ns;
 	}

@@ -17,12 +17,13 @@
 #define PAXOS_QUIET_NS	   NSEC_PER_SEC /* after this, a round or a silent peer is given up on */
 #define PAXOS_LEASE_NS	   (3 * NSEC_PER_SEC) /* how long a majority's confirmation is valid */
 
-/* The cluster as the view service sees it. All fields but `fingerprint` are bitmaps of nodes. */
+/* The cluster as the view service sees it. The uint8_t fields are bitmaps of nodes. */
 struct key_cluster {
 	uint8_t voters, voters_old;	 /* voters_old is 0 unless the voters are changing */
 	uint8_t peers;			 /* the other nodes of the cluster */
 	uint8_t alive;			 /* peers from which the view service is receiving */
 	uint8_t keyless;		 /* peers that have no key file */
+	bool may_be_outdated;		 /* the voters are from a stale disk's log */
 	uint64_t fingerprint[NODES_MAX]; /* of each peer's key file in its last handshake, or 0 */
 };
 
@@ -41,7 +42,7 @@ struct paxos_peer {
 	uint32_t wanted_offset;
 	uint8_t secret[CRYPTO_SECRET_BYTES]; /* under which its latest message arrived */
 	bool speaks;			     /* it takes part in this protocol */
-	bool unsaved, wants, due;
+	bool unsaved, has_forgotten, wants, due;
 };
 
 struct paxos;
@@ -61,6 +62,12 @@ struct paxos {
 	const struct credential *credential; /* the nodes' secrets */
 	struct paxos_acceptor own;
 	bool unsaved; /* the owner clears it when it has stored the text and ballots durably */
+	/*
+	 * The stored state may lack promises and votes. The owner sets this at startup, and
+	 * paxos_relearn clears it. Until then, the node adopts newer texts, but does not vote,
+	 * start a round or confirm a lease.
+	 */
+	bool has_forgotten;
 	bool committed;
 	uint64_t current_until_ns; /* PAXOS_LEASE_NS after a majority last had no newer text */
 	uint64_t busy_until_ns;	   /* an exchange is in progress, so step frequently */
@@ -92,7 +99,7 @@ void paxos_init(struct paxos *s, const struct paxos_kind *kind, uint8_t node, co
 void paxos_set_text(struct paxos *s, uint32_t bytes, uint32_t serial);
 uint64_t paxos_digest(const char *text, uint32_t bytes);
 
-/* One step consists of the next six calls, in this order. now_ns must not be 0. */
+/* One step consists of the next seven calls, in this order. now_ns must not be 0. */
 
 /* Returns true in the first step, and in the first after a pause. */
 bool paxos_begin(struct paxos *s, const struct key_cluster *cluster, uint64_t now_ns);
@@ -100,6 +107,12 @@ void paxos_receive(struct paxos *s, uint8_t from, const struct key_mail *mail);
 
 /* Starts to fetch the highest-ranking text of the peers. */
 void paxos_catch_up(struct paxos *s);
+
+/*
+ * Clears has_forgotten, and sets `unsaved`, once the node holds everything that it may have voted
+ * for. `abstaining` is the bitmap of the running peers that do not take part in the register.
+ */
+void paxos_relearn(struct paxos *s, uint32_t abstaining);
 
 /*
  * `proposal` means that the owner has a successor to s->text. If the result is true, the owner must

@@ -44,6 +44,7 @@ struct snapshot {
 	struct keyring keys;
 	struct paxos_acceptor own;
 	struct key_cluster cluster;
+	uint64_t forgotten; /* see struct key_ballots */
 	bool unsaved, committed, has_manual_peers;
 	bool is_current, is_busy;
 };
@@ -105,6 +106,13 @@ static int publish_credential(const struct node *node, struct problem *p)
 	return 0;
 }
 
+/* The logs' `forgot` flag can be cleared first, so keys.state records this for both registers. */
+static uint64_t forgotten_registers(const struct node_keys *k)
+{
+	return (k->sync.paxos.has_forgotten ? FORGOTTEN_KEYS : 0) |
+	       (k->shared.is_file_stale ? FORGOTTEN_SHARED : 0);
+}
+
 /* Returns whether the keys have changed. Needs the mutex. */
 static bool take_snapshot(struct node_keys *k)
 {
@@ -150,7 +158,8 @@ static int save_state(const struct node *node, struct problem *p)
 				       .accepted = k->seen.own.accepted,
 				       .cluster = k->cluster_id,
 				       .incarnation = node->incarnation,
-				       .ignored = k->ignored };
+				       .ignored = k->ignored,
+				       .forgotten = k->seen.forgotten };
 
 	return key_file_save_state(k->state_path, &k->seen.keys, ballots, p);
 }
@@ -166,7 +175,7 @@ static int load(struct node *node, struct problem *p)
 	struct key_ballots ballots = { 0 };
 	uint8_t seed[CRYPTO_SECRET_BYTES];
 	struct problem unsaved;
-	bool replaced;
+	bool replaced, is_stale;
 
 	if (!key_watch_poll(&k->watch, config->cluster_keys)) {
 		*p = k->watch.problem;
@@ -180,18 +189,22 @@ static int load(struct node *node, struct problem *p)
 			"%s and fetches any newer revision from its peers",
 			config->cluster_keys);
 	must(TEMP_FAILURE_RETRY(getrandom(seed, sizeof(seed), 0)) == sizeof(seed));
+	is_stale = node->forgot || ballots.forgotten != 0;
 	replaced = key_sync_resume(&stored, &ballots, &k->watch.keys, sb->cluster, sb->incarnation);
+	if (node->forgot)
+		ballots.forgotten = FORGOTTEN_KEYS | FORGOTTEN_SHARED;
 	key_sync_init(&k->sync, (uint8_t)config->node_id, &stored, ballots, seed);
 	explicit_bzero(&stored, sizeof(stored));
 	(void)take_snapshot(k);
 	k->cluster_id = sb->cluster;
 	k->ignored = ballots.ignored;
+	k->seen.forgotten = ballots.forgotten;
 	if (replaced)
 		log_event(LOG_LEVEL_WARNING, "keys_replaced", "serial=%u", k->sync.keys.serial);
 	else if (k->watch.keys.fingerprint == k->sync.keys.fingerprint)
 		k->known_stamp = k->watch.stamp;
-	/* The incarnation must be stored here before it is in the log. */
-	if (replaced || ballots.accepted != 0)
+	/* The incarnation and `forgotten` must be stored here before the log is written. */
+	if (replaced || ballots.accepted != 0 || is_stale)
 		k->sync.paxos.unsaved =
 			!attempted(k, &k->saving, save_state(node, &unsaved), &unsaved);
 	return 0;
@@ -232,7 +245,8 @@ int node_keys_start(struct node *node, struct problem *p)
 		return problem_set(p, PROBLEM_NO_MEMORY, "out of memory during startup");
 	memcpy(k->state_path, state_path, sizeof(state_path));
 	if (load(node, p) < 0 || create_region(k, node->config, p) < 0 ||
-	    node_shared_start(&k->shared, node, &k->seen.keys, p) < 0)
+	    node_shared_start(&k->shared, node, &k->seen.keys, k->seen.forgotten & FORGOTTEN_SHARED,
+			      p) < 0)
 		return -EINVAL;
 	k->board.cipher = crypto_fastest();
 	k->board.exchange = &k->exchange;
@@ -267,6 +281,8 @@ static void observe_cluster(const struct node *node, struct key_cluster *c)
 {
 	static struct control_status status;
 	const struct key_exchange *x = &node->keys->exchange;
+	/* Read first, because it applies to the status that was published before it. */
+	bool has_vote = atomic_load_explicit(&x->has_vote, memory_order_acquire);
 	uint64_t lag_ns;
 
 	if (!control_status(node->control, &status) || status.self != LIFE_KNOWN)
@@ -274,7 +290,8 @@ static void observe_cluster(const struct node *node, struct key_cluster *c)
 	lag_ns = idle_shown_ns();
 	lag_ns -= min_u64(lag_ns, status.updated_ns);
 	*c = (struct key_cluster) { .voters = status.conf.voters,
-				    .voters_old = status.conf.voters_old };
+				    .voters_old = status.conf.voters_old,
+				    .may_be_outdated = !has_vote };
 	c->keyless = atomic_load_explicit(&x->keyless_peers, memory_order_relaxed);
 	for (uint8_t n = 0; n < NODES_MAX; n++) {
 		if (n == status.node || (status.state.node[n].want == WANT_NONE &&
@@ -523,6 +540,10 @@ void node_keys_watch(struct node *node)
 	step(node, k->reading.failing ? NULL : &k->watch.keys);
 	if (k->status.file_state == KEY_FILE_DIVERGED && k->ignored != k->status.file.fingerprint) {
 		k->ignored = k->status.file.fingerprint;
+		k->sync.paxos.unsaved = true;
+	}
+	if (k->seen.forgotten != forgotten_registers(k)) {
+		k->seen.forgotten = forgotten_registers(k);
 		k->sync.paxos.unsaved = true;
 	}
 	changed = take_snapshot(k);

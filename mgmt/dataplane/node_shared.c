@@ -35,7 +35,7 @@ static void load(struct node_shared *s, bool is_new)
 	}
 	s->is_active = true;
 	if (rc < 0) { /* the peers supply the text */
-		s->has_forgotten = s->paxos.unsaved = true;
+		s->paxos.has_forgotten = true;
 		log_event(LOG_LEVEL_WARNING, "shared_unreadable", "file=\"%s\" errno=%d", path,
 			  -rc);
 		return;
@@ -46,7 +46,7 @@ static void load(struct node_shared *s, bool is_new)
 }
 
 int node_shared_start(struct node_shared *s, const struct node *node, const struct keyring *keys,
-		      struct problem *p)
+		      bool is_stale, struct problem *p)
 {
 	static const struct paxos_kind kind = { .label = "cairn shared config",
 						.adopt = set_text,
@@ -61,6 +61,7 @@ int node_shared_start(struct node_shared *s, const struct node *node, const stru
 	paxos_init(&s->paxos, &kind, (uint8_t)s->config->node_id, seed);
 	s->paxos.credential = &keys->node.credential;
 	must(set_text(&s->paxos, "{}", 2));
+	s->is_file_stale = s->paxos.has_forgotten = is_stale;
 	load(s, node->worker[0].sb.incarnation == 0);
 	config_runtime_path(s->config, SHARED_PROPOSAL_FILE, path);
 	unlink(path);
@@ -113,18 +114,8 @@ static void save(struct node_shared *s)
 	if (rc < 0 && s->save_ns == 0)
 		log_event(LOG_LEVEL_WARNING, "shared_unsaved", "file=\"%s\" errno=%d", path, -rc);
 	s->paxos.unsaved = rc < 0;
+	s->is_file_stale = s->is_file_stale && rc < 0;
 	s->save_ns = rc < 0 ? s->paxos.now_ns + RETRY_NS : 0;
-}
-
-/* Returns true if the node has caught up with another member of every majority, or with all. */
-static bool has_relearned(const struct paxos *paxos)
-{
-	uint32_t heard = paxos_reachable(paxos), intact = heard & ~(1u << paxos->node);
-
-	for (uint8_t n = 0; n < NODES_MAX; n++)
-		intact &= ~((uint32_t)paxos->peer[n].unsaved << n);
-	return paxos->cluster.voters != 0 && paxos->fetch.digest == 0 &&
-	       (!paxos_is_quorum(paxos, ~intact) || (paxos->cluster.voters & ~heard) == 0);
 }
 
 void node_shared_advance(struct node_shared *s)
@@ -132,8 +123,8 @@ void node_shared_advance(struct node_shared *s)
 	struct paxos *paxos = &s->paxos;
 
 	paxos_catch_up(paxos);
-	s->has_forgotten = s->has_forgotten && !has_relearned(paxos);
-	if (s->has_forgotten)
+	paxos_relearn(paxos, 0);
+	if (paxos->has_forgotten) /* an unreadable file must stay so until then */
 		return;
 	if (paxos_run_round(paxos, has_proposal(s)))
 		must(set_text(paxos, s->proposal.text, (uint32_t)strlen(s->proposal.text)));

@@ -15,7 +15,7 @@ struct node_shared {
 	const struct keyring *keys;
 	uint64_t cluster;
 	bool is_active;
-	bool has_forgotten; /* the state file is unreadable, and the node does not vote yet */
+	bool is_file_stale; /* the state file may lack votes, and has not been replaced yet */
 	struct shared_state stored, proposal;
 	uint64_t proposal_end_ns;
 	uint64_t save_ns; /* when to retry a failed save, or 0 */
@@ -23,9 +23,12 @@ struct node_shared {
 	struct shared_status_region *region;
 };
 
-/* Initialises a zeroed structure. `keys` must stay valid. Returns 0, or -EINVAL and sets *p. */
+/*
+ * Initialises a zeroed structure. `keys` must stay valid. `is_stale` means that the state file, or
+ * its absence, may be from an older copy of the disk. Returns 0, or -EINVAL and sets *p.
+ */
 int node_shared_start(struct node_shared *s, const struct node *node, const struct keyring *keys,
-		      struct problem *p);
+		      bool is_stale, struct problem *p);
 
 /* The register starts when all nodes must authenticate and the cluster version allows it. */
 void node_shared_observe(struct node_shared *s, const struct membership_state *state);

@@ -149,7 +149,7 @@ static void file_wins_only_after_a_downgrade_or_in_a_new_cluster(void **state)
 static void saving_needs_no_free_space(void **state)
 {
 	char dir[] = "/tmp/cairn-keys.XXXXXX", path[64], spare[64];
-	struct key_ballots saved = { 9, 8, 7, 6, 5 }, loaded;
+	struct key_ballots saved = { 9, 8, 7, 6, 5, FORGOTTEN_SHARED }, loaded;
 	struct stat before, after;
 	struct problem p;
 
@@ -190,6 +190,7 @@ static void stored_revision_of_0_3_0_loads(void **state)
 	for (int pass = 0; pass < 2; pass++) {
 		assert_int_equal(key_file_load_state(path, &a, &ballots, &p), 0);
 		assert_true(ballots.promised == 25 && ballots.accepted == 17);
+		assert_int_equal(ballots.forgotten, 0);
 		assert_true(a.history_count == 2 && a.history[1].serial == 1);
 		assert_int_equal(a.history[1].fingerprint, 0xf0000000000000cd);
 		assert_int_equal(key_file_save_state(path, &a, ballots, &p), 0);
@@ -207,11 +208,13 @@ static struct node {
 	uint16_t editing; /* the client that `file` adds or removes, or 0 */
 	uint32_t paused;  /* for this many ticks */
 	bool side, disk_full;
+	uint8_t old_voters; /* if not 0, the voters in the stale log of its view service */
 } node[NODES];
 
 static enum { UNUSED, IN_DOUBT, ADDED, REMOVED } client[PRINCIPALS];
 static uint32_t node_count, loss_percent, settled_edits, refused_edits;
 static uint16_t next_client;
+static uint8_t keyless, joint_voters;
 static uint64_t now_ns, rng;
 
 static uint32_t below(uint32_t limit)
@@ -237,6 +240,7 @@ static void start(uint32_t count, uint64_t seed)
 	now_ns = 1;
 	loss_percent = 0;
 	next_client = 3;
+	keyless = joint_voters = 0;
 	for (uint8_t n = 0; n < count; n++) {
 		node[n].stored = base;
 		boot(n);
@@ -280,6 +284,12 @@ static void step(uint8_t n)
 		cluster.alive |= (uint8_t)((peer != n && node[peer].side == x->side) << peer);
 		cluster.fingerprint[peer] = node[peer].stored.fingerprint;
 	}
+	cluster.keyless = keyless;
+	cluster.voters_old = joint_voters;
+	if (x->old_voters != 0) {
+		cluster.voters = x->old_voters;
+		cluster.may_be_outdated = true;
+	}
 	key_sync_begin(&x->sync, &cluster, now_ns);
 	for (uint8_t from = 0; from < node_count; from++) {
 		if (loss_percent != 0 && below(200) == 0)
@@ -294,6 +304,7 @@ static void step(uint8_t n)
 		x->stored = x->sync.keys;
 		x->ballots = (struct key_ballots) { .promised = x->sync.paxos.own.promised,
 						    .accepted = x->sync.paxos.own.accepted };
+		x->ballots.forgotten = x->sync.paxos.has_forgotten ? FORGOTTEN_KEYS : 0;
 		x->sync.paxos.unsaved = false;
 	}
 	for (uint8_t to = 0; to < node_count; to++) {
@@ -505,6 +516,196 @@ static void delayed_proposal_keeps_a_revocation(void **state)
 	assert_null(keyring_find(&node[2].sync.keys, 1));
 }
 
+/* ---- stale disks ----------------------------------------------------------------------------- */
+
+static struct keyring copied_keys;
+static struct key_ballots copied_ballots;
+
+static void take_copy(uint8_t n)
+{
+	copied_keys = node[n].stored;
+	copied_ballots = node[n].ballots;
+}
+
+/* The view service has detected the copy. */
+static void restore_copy(uint8_t n)
+{
+	node[n].stored = copied_keys;
+	node[n].ballots = copied_ballots;
+	node[n].ballots.forgotten = FORGOTTEN_KEYS;
+	boot(n);
+}
+
+static bool has_lease(uint8_t n)
+{
+	return now_ns < node[n].sync.paxos.current_until_ns;
+}
+
+/* Nodes 0 and 2 revoke client 1 without node 1. Node 0 is then cut off, and node 2 forgets. */
+static void forget_a_revocation(void)
+{
+	start(3, 1);
+	run(3 * SECOND);
+	take_copy(2);
+	node[1].side = true;
+	begin_edit(&node[0], 1);
+	run(5 * SECOND);
+	assert_int_equal(client[1], REMOVED);
+	node[2].side = true;
+	restore_copy(2);
+}
+
+static void expect_revocation(void)
+{
+	for (uint8_t n = 0; n < node_count; n++)
+		node[n].side = false;
+	run(4 * SECOND);
+	expect_agreement();
+	assert_null(keyring_find(&node[0].sync.keys, 1));
+}
+
+static void stale_disk_confirms_nothing(void **state)
+{
+	(void)state;
+	forget_a_revocation();
+	run(5 * SECOND);
+	assert_false(has_lease(1) || has_lease(2));
+	expect_revocation();
+}
+
+/* The node's first round is due when it reaches a peer, and would have the highest ballot. */
+static void stale_disk_starts_no_round(void **state)
+{
+	(void)state;
+	forget_a_revocation();
+	client[1] = IN_DOUBT; /* check only the outcome */
+	node[1].paused = 2 * SECOND;
+	run(6 * SECOND);
+	expect_revocation();
+}
+
+static void stale_disk_casts_no_vote(void **state)
+{
+	(void)state;
+	forget_a_revocation();
+	begin_edit(&node[1], next_client++);
+	run(6 * SECOND);
+	assert_int_equal(client[3], IN_DOUBT);
+	expect_revocation();
+}
+
+/* Only node 1 has accepted a revision, which the stale node adopts. */
+static void stale_disk_does_not_count_its_own_vote(void **state)
+{
+	(void)state;
+	start(3, 1);
+	take_copy(2);
+	restore_copy(2);
+	node[0].side = true;
+	edit(&node[1].stored, 1);
+	node[1].ballots = (struct key_ballots) { .promised = 9, .accepted = 9 };
+	boot(1);
+	run(3 * SECOND);
+	assert_null(keyring_find(&node[2].sync.keys, 1));
+	assert_false(node[2].sync.paxos.committed);
+}
+
+/* The copy is from the time when nodes 1 and 2 were the only voters. */
+static void stale_voters_prove_nothing(void **state)
+{
+	(void)state;
+	forget_a_revocation();
+	node[2].old_voters = 6;
+	run(5 * SECOND);
+	assert_false(has_lease(1) || has_lease(2));
+	node[2].old_voters = 0;
+	expect_revocation();
+}
+
+/* Starts a cluster that revokes client 1, after which the nodes in `stale` forget that. */
+static void start_stale(uint32_t count, uint32_t stale, uint32_t down)
+{
+	start(count, 1);
+	run(3 * SECOND);
+	take_copy(0);
+	begin_edit(&node[0], 1);
+	run(2 * SECOND);
+	assert_int_equal(client[1], REMOVED);
+	for (uint8_t n = 0; n < count; n++) {
+		node[n].side = down >> n & 1;
+		if (stale >> n & 1)
+			restore_copy(n);
+	}
+}
+
+static void stale_disk_relearns_from_every_majority(void **state)
+{
+	static const struct {
+		uint8_t count, stale, down, full, joint_voters;
+		bool relearns;
+	} cases[] = {
+		{ .count = 2, .stale = 1, .relearns = true },
+		{ .count = 3, .stale = 1, .down = 4 },
+		{ .count = 3, .stale = 3, .relearns = true },
+		{ .count = 4, .stale = 1, .down = 8, .relearns = true },
+		{ .count = 4, .stale = 1, .down = 8, .full = 3, .relearns = true },
+		{ .count = 4, .stale = 1, .down = 8, .joint_voters = 11 },
+		{ .count = 4, .stale = 3, .down = 8 },
+		{ .count = 5, .stale = 1, .down = 16, .relearns = true },
+		{ .count = 5, .stale = 1, .down = 24 },
+	};
+
+	(void)state;
+	for (uint32_t i = 0; i < ARRAY_LEN(cases); i++) {
+		start_stale(cases[i].count, cases[i].stale, cases[i].down);
+		joint_voters = cases[i].joint_voters;
+		for (uint8_t n = 0; n < node_count; n++)
+			node[n].disk_full = cases[i].full >> n & 1;
+		run(5 * SECOND);
+		assert_int_equal(node[0].sync.paxos.has_forgotten, !cases[i].relearns);
+		assert_int_equal(has_lease(0) && has_lease(1), cases[i].relearns);
+		/* It needs the current secrets to reach its peers. */
+		assert_null(keyring_find(&node[0].sync.keys, 1));
+	}
+}
+
+static void stale_disk_relearns_among_keyless_peers(void **state)
+{
+	(void)state;
+	base.nodes_required = false;
+	keyring_finish(&base);
+	start(3, 1);
+	keyless = 6;
+	node[1].paused = node[2].paused = UINT32_MAX;
+	node[2].side = true;
+	take_copy(0);
+	restore_copy(0);
+	begin_edit(&node[0], 1);
+	run(3 * SECOND);
+	assert_false(has_lease(0));
+	assert_non_null(keyring_find(&node[0].sync.keys, 1));
+	node[2].side = false;
+	run(3 * SECOND);
+	assert_true(has_lease(0));
+	assert_int_equal(client[1], REMOVED);
+}
+
+static bool stays_forgotten(uint64_t cluster, uint32_t incarnation)
+{
+	struct key_ballots ballots = { 16, 16, 7, 3, .forgotten = FORGOTTEN_KEYS };
+
+	assert_false(key_sync_resume(&a, &ballots, &b, cluster, incarnation));
+	return ballots.forgotten != 0;
+}
+
+static void new_cluster_has_nothing_to_relearn(void **state)
+{
+	(void)state;
+	assert_true(stays_forgotten(7, 3));  /* a restart */
+	assert_false(stays_forgotten(8, 4)); /* an unsafe recovery */
+	assert_false(stays_forgotten(7, 0)); /* a restore */
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -522,6 +723,14 @@ int main(void)
 		cmocka_unit_test_setup(newest_existing_file_is_adopted, setup),
 		cmocka_unit_test_setup(rotation_reaches_a_node_that_was_down, setup),
 		cmocka_unit_test_setup(completed_changes_survive_faults, setup),
+		cmocka_unit_test_setup(stale_disk_confirms_nothing, setup),
+		cmocka_unit_test_setup(stale_disk_starts_no_round, setup),
+		cmocka_unit_test_setup(stale_disk_casts_no_vote, setup),
+		cmocka_unit_test_setup(stale_disk_does_not_count_its_own_vote, setup),
+		cmocka_unit_test_setup(stale_voters_prove_nothing, setup),
+		cmocka_unit_test_setup(stale_disk_relearns_from_every_majority, setup),
+		cmocka_unit_test_setup(stale_disk_relearns_among_keyless_peers, setup),
+		cmocka_unit_test_setup(new_cluster_has_nothing_to_relearn, setup),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
