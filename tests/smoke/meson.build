@@ -67,6 +67,7 @@ smoke_tests = {
     'rot': {'timeout': 180},
     'salvage': {'timeout': 180},
     'stale_disks': {'timeout': 240},
+    'stale_registers': {'timeout': 300},
     'start': {'timeout': 120},
     'survivors': {'timeout': 120},
     'unreadable': {'timeout': 90},
