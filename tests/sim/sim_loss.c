@@ -190,9 +190,10 @@ static void track_copier(struct sim *s, uint8_t node, const struct view *v)
 {
 	bool is_shadow =
 		(v->shadows & sim_bit(node)) && v->incarnation[node] == s->node[node].incarnation;
-	bool has_other_donor = (v->members & ~(s->loss.exposed | s->loss.copiers)) != 0;
+	uint8_t lacking = s->loss.exposed | s->loss.copiers;
+	bool all_donors_lack = s->loss.is_exposed && (v->members & ~lacking) == 0;
 
-	if (s->loss.is_exposed && v->read_only && is_shadow && !has_other_donor)
+	if (v->read_only && is_shadow && all_donors_lack)
 		s->loss.copiers |= sim_bit(node);
 }
 
