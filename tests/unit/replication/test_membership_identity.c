@@ -88,39 +88,6 @@ static void incarnation_was_used(void **state)
 	}
 }
 
-static bool is_known(struct rig *r, uint32_t node)
-{
-	return r->node[node].up && self(r, (uint8_t)node) == LIFE_KNOWN;
-}
-
-/* Node 1 detects the copy of node 2, but has not seen the incarnation that the view names. */
-static void stale_node_skips_unheard_incarnations(void **state)
-{
-	struct rig *r = served(3, ENGINE_HERMES);
-	struct rig_copy copy = rig_copy(r, 2);
-	uint32_t used;
-
-	(void)state;
-	again(r, 2);
-	rig_kill(r, 2);
-	assert_true(rig_until(r, rig_members, 3, 4 * SECOND));
-	rig_isolate(r, 1, true);
-	rig_start(r, 2);
-	assert_true(rig_until(r, rig_members, 5, 8 * SECOND));
-	used = r->node[2].incarnation;
-	rig_kill(r, 0);
-	rig_kill(r, 2);
-	rig_put_back(r, 2, copy, false);
-	rig_isolate(r, 1, false);
-	rig_start(r, 2);
-	assert_true(rig_until(r, is_known, 2, 8 * SECOND));
-	assert_true(r->node[2].forgot);
-	assert_true(r->node[2].incarnation > used);
-	rig_start(r, 0);
-	assert_true(rig_until(r, is_whole, 2, 8 * SECOND));
-	rig_destroy(r);
-}
-
 /* A copy of the last life: its next incarnation is new, and only what others heard tells. */
 static void last_life_went_on(void **state)
 {
@@ -986,7 +953,6 @@ int main(void)
 		cmocka_unit_test(only_voter_waits_for_a_node_that_it_was_adding),
 		cmocka_unit_test(stale_only_voter_keeps_asking),
 		cmocka_unit_test(incarnation_was_used),
-		cmocka_unit_test(stale_node_skips_unheard_incarnations),
 		cmocka_unit_test(last_life_went_on),
 		cmocka_unit_test(all_restart_with_a_copy),
 		cmocka_unit_test(last_member_is_a_copy),

@@ -84,7 +84,7 @@ static void clean_stop_is_trusted_only_with_the_whole_log(void **state)
 
 static bool is_known(struct rig *r, uint32_t node)
 {
-	return membership_self(r->node[node].service) == LIFE_KNOWN;
+	return r->node[node].up && membership_self(r->node[node].service) == LIFE_KNOWN;
 }
 
 /* Each start writes to the log, which must not hide that the log has lost its last records. */
@@ -238,6 +238,37 @@ static void stale_voter_grants_no_lease(void **state)
 	rig_destroy(r);
 }
 
+/* Node 1 detects the copy of node 2, but has not seen the incarnation that the view names. */
+static void stale_node_skips_unheard_incarnations(void **state)
+{
+	struct rig *r = create(3, false);
+	struct rig_copy copy = rig_copy(r, 2);
+	uint32_t used;
+
+	(void)state;
+	rig_kill(r, 2);
+	assert_true(rig_until(r, is_writable, 3, SOON));
+	rig_start(r, 2);
+	assert_true(rig_until(r, is_writable, 7, SOON));
+	rig_kill(r, 2);
+	assert_true(rig_until(r, is_writable, 3, SOON));
+	rig_isolate(r, 1, true);
+	rig_start(r, 2);
+	assert_true(rig_until(r, is_writable, 5, SUSPECT_WAIT));
+	used = r->node[2].incarnation;
+	rig_kill(r, 0);
+	rig_kill(r, 2);
+	rig_put_back(r, 2, copy, false);
+	rig_isolate(r, 1, false);
+	rig_start(r, 2);
+	assert_true(rig_until(r, is_known, 2, SUSPECT_WAIT));
+	assert_true(r->node[2].forgot);
+	assert_true(r->node[2].incarnation > used);
+	rig_start(r, 0);
+	assert_true(rig_until(r, is_writable, 7, SUSPECT_WAIT));
+	rig_destroy(r);
+}
+
 static void restart_view_keeps_absent_members_as_standbys(void **state)
 {
 	struct rig *r = create(3, false);
@@ -293,6 +324,7 @@ int main(void)
 		cmocka_unit_test(lone_suspect_member_does_not_resume),
 		cmocka_unit_test(suspect_voter_grants_no_lease),
 		cmocka_unit_test(stale_voter_grants_no_lease),
+		cmocka_unit_test(stale_node_skips_unheard_incarnations),
 		cmocka_unit_test(restart_view_keeps_absent_members_as_standbys),
 		cmocka_unit_test(drain_waits_for_reconciliation),
 	};
