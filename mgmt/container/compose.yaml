@@ -7,7 +7,7 @@ x-environment: &environment
   CAIRN_SETTINGS: ${CAIRN_SETTINGS:-}
 
 x-node: &node
-  image: ${CAIRN_IMAGE:-cairn:0.7.0}
+  image: ${CAIRN_IMAGE:-cairn:0.8.0}
   environment: *environment
   restart: unless-stopped
   stop_grace_period: 30s
@@ -26,7 +26,7 @@ x-node: &node
 services:
   # Creates the cluster ID, the key file and the Redis password unless they exist.
   secrets:
-    image: ${CAIRN_IMAGE:-cairn:0.7.0}
+    image: ${CAIRN_IMAGE:-cairn:0.8.0}
     command: [secrets, /etc/cairn/secrets]
     network_mode: none
     volumes: ["secrets:/etc/cairn/secrets"]

@@ -74,7 +74,7 @@ spec:
                   app.kubernetes.io/name: cairn
       containers:
         - name: cairn
-          image: cairn:0.7.0
+          image: cairn:0.8.0
           env:
             - name: CAIRN_NODES
               value: cairn-0.cairn,cairn-1.cairn,cairn-2.cairn

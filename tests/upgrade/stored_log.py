@@ -11,9 +11,9 @@ from pathlib import Path
 sys.path.insert(1, str(Path(__file__).resolve().parents[1]))
 from harness.lab import ENGINE, Lab, expect, main, until
 
-CURRENT = "0.7.0"
+CURRENT = "0.8.0"
 # FEATURE_LONG, and one bit for each raise.
-FEATURES = {"0.4.0": 0xa00, "0.5.0": 0x1a00, "0.6.0": 0x3a00, "0.7.0": 0x7a00}
+FEATURES = {"0.4.0": 0xa00, "0.5.0": 0x1a00, "0.6.0": 0x3a00, "0.7.0": 0x7a00, "0.8.0": 0xfa00}
 LONG = "0123456789" * 120
 NODES = 3
 

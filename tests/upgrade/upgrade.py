@@ -27,8 +27,9 @@ from mixed_transfers import MixedTransfers  # noqa: E402
 
 RECORDS, RATE = 3000, 400
 # The cluster versions of the releases that support a rolling upgrade, and of this one.
-ROLLING = {"f6744389": "0.3.0", "d38f477e": "0.4.0", "39f82e9f": "0.5.0", "91183bf9": "0.6.0"}
-NEW = "0.7.0"
+ROLLING = {"f6744389": "0.3.0", "d38f477e": "0.4.0", "39f82e9f": "0.5.0", "91183bf9": "0.6.0",
+           "2e5f409d": "0.7.0"}
+NEW = "0.8.0"
 BEFORE_TXN = ["b6a775a", "a5a34e5", "f2941333"]
 
 

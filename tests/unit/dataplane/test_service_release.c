@@ -79,6 +79,7 @@ static void version_waits_for_every_node(void **state)
 	upgrade_from(RELEASE_0_4_0, FEATURE_RAISED_0_5);
 	upgrade_from(RELEASE_0_5_0, FEATURE_RAISED_0_6);
 	upgrade_from(RELEASE_0_6_0, FEATURE_RAISED_0_7);
+	upgrade_from(RELEASE_0_7_0, FEATURE_RAISED_0_8);
 }
 
 static void outdated_node_cannot_join(void **state)
