@@ -19,17 +19,12 @@
 #define CAIRN_REPLICATION_MEMBERSHIP_MEMBERSHIP_H
 
 #include "replication/core/checkpoint.h"
+#include "replication/core/incarnation.h"
 #include "replication/core/transfer/congestion.h"
 #include "replication/membership/state.h"
 #include "replication/raft/raft.h"
 
 struct membership;
-
-/*
- * A node is assumed to start at most this often without a given peer hearing from it. A node whose
- * disk does not record its latest incarnation skips this many, so that it never reuses one.
- */
-#define UNHEARD_STARTS 256u
 
 /* membership_life: a number for a process, from a random one. */
 #define MEMBERSHIP_LIFE_MIN 0x800000u

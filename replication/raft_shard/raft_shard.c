@@ -5,6 +5,7 @@
  */
 #include "replication/raft_shard/raft_shard.h"
 
+#include "replication/core/incarnation.h"
 #include "replication/raft_shard/effects.h"
 #include "replication/raft_shard/expiry.h"
 #include "replication/raft_shard/group.h"
@@ -276,16 +277,27 @@ static void found(struct replica *r)
 
 /* ---- the view -------------------------------------------------------------------------------- */
 
+/*
+ * A restarted member serves before a view names its new incarnation, unless it has skipped ahead.
+ * Clients reject a node whose incarnation falls, and the next disk with this node ID is guaranteed
+ * to start only UNHEARD_STARTS above the incarnation that the view names.
+ */
+static bool is_member(const struct replica *r, const struct view *v)
+{
+	uint8_t node = r->config.node;
+	bool has_skipped_ahead = r->config.incarnation > v->incarnation[node] + UNHEARD_STARTS;
+
+	return (v->members & replica_bit(node)) && !has_skipped_ahead;
+}
+
 static void on_view(struct replica *r, const struct view *v)
 {
-	uint8_t self = replica_bit(r->config.node);
-
 	if (v->epoch <= r->view.epoch)
 		return;
 	r->counters.views_installed++;
 	r->view_count++;
 	r->view = *v;
-	r->member = (v->members & self) != 0;
+	r->member = is_member(r, v);
 	set_copies(r);
 	for (uint8_t n = 0; n < r->config.node_count; n++)
 		r->peers[n].incarnation =

@@ -7,6 +7,8 @@
 
 #include <stdlib.h>
 
+#include "replication/core/incarnation.h"
+
 #define KEY    25u /* of no counter */
 #define OTHER  26u /* takes the load by hand */
 #define COPIES 8u  /* under load */
@@ -843,6 +845,32 @@ static void drained_node_keeps_its_vote(void **state)
 	}
 }
 
+/* A client that had met such an incarnation would reject the node's next disk for ever. */
+static void skipped_incarnation_waits_for_a_view(void **state)
+{
+	uint8_t n;
+
+	(void)state;
+	rig_begin(3, 58, 0);
+	n = (uint8_t)((led() + 1) % 3);
+	rig_crash(n);
+	rig_start(n, 0);
+	assert_int_equal(asked(n, WIRE_PUT, KEY, 1, "restarted", 0), STATUS_OK);
+
+	rig_crash(n);
+	rig.node[n].incarnation += UNHEARD_STARTS;
+	rig_start(n, 0);
+	rig_run(200);
+	rig_request(n, WIRE_GET, KEY, 2, NULL, at(0));
+	assert_int_equal(rig.node[n].session[rig.hand], 0);
+
+	rig.view.epoch++;
+	rig.view.incarnation[n] = rig.node[n].incarnation;
+	rig_view(&rig.view);
+	assert_int_equal(asked(n, WIRE_GET, KEY, 3, NULL, 0), STATUS_OK);
+	rig_end();
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -869,6 +897,7 @@ int main(void)
 		cmocka_unit_test(a_death_moves_nothing),
 		cmocka_unit_test(what_gets_nowhere_holds_up_nothing),
 		cmocka_unit_test(what_may_get_nowhere_waits),
+		cmocka_unit_test(skipped_incarnation_waits_for_a_view),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
