@@ -40,6 +40,7 @@ static const struct ctl_option options_lab_up[] = {
 	{"witnesses", "N", "make the last N nodes witnesses, which store no data", 0},
 	{"witness", NULL, "short for --witnesses 1", 0},
 	{"timers", "lab|production|..", "lab (default), production, auto or NAME=VALUE,..", 0},
+	{"reads", "lease|confirmed|auto", "read mode (default lease: the nodes share a clock)", 0},
 	{"spare", "N", "switch ports to reserve for lab add (default 2)", 0},
 	{"shards", "N", "number of shards, 1 to 64 (default 1)", 0},
 	{"workers", "N", "polling threads per node (default 1)", 0},

@@ -10,6 +10,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "mgmt/common/config_reads.h"
 #include "mgmt/common/config_timers.h"
 
 #include "mgmt/common/ctl_proto.h"
@@ -613,5 +614,6 @@ int config_load(const char *path, struct config *ret_config, struct problem *p)
 	snprintf(ret_config->file, sizeof(ret_config->file), "%s", path);
 	config_finish(ret_config);
 	config_timers_choose(ret_config, "");
+	config_reads_choose(ret_config, "");
 	return 0;
 }

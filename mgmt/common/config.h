@@ -9,6 +9,7 @@
 #define CAIRN_MGMT_COMMON_CONFIG_H
 
 #include "mgmt/common/config_endpoint.h"
+#include "mgmt/common/machine.h"
 #include "mgmt/common/problem.h"
 #include "mgmt/common/toml.h"
 #include "replication/membership/membership.h"
@@ -33,7 +34,7 @@ enum config_idle {
 };
 /* AUTO: what the data folder was formatted with. The others are enum membership_engine, + 1. */
 enum config_engine { CONFIG_ENGINE_AUTO = 0, CONFIG_ENGINE_HERMES = 1, CONFIG_ENGINE_RAFT = 2 };
-enum config_reads { CONFIG_READS_LEASE = 0, CONFIG_READS_CONFIRMED = 1 };
+enum config_reads { CONFIG_READS_LEASE = 0, CONFIG_READS_CONFIRMED = 1, CONFIG_READS_AUTO = 2 };
 enum config_hugepages { CONFIG_HUGEPAGES_AUTO = 0, CONFIG_HUGEPAGES_NEVER = 1 };
 enum config_timers { CONFIG_TIMERS_DEDICATED, CONFIG_TIMERS_SHARED, CONFIG_TIMERS_CONFIGURED };
 enum config_bond { CONFIG_BOND_ACTIVE_BACKUP = 0, CONFIG_BOND_LACP = 1 };
@@ -157,6 +158,7 @@ struct config {
 	uint8_t nodes, witnesses; /* bitmaps of them */
 
 	enum config_timers timers_source; /* set by config_load (config_timers.h) */
+	enum machine_kind machine;	  /* likewise (config_reads.h) */
 
 	struct toml_pos origin[CONFIG_KEYS_MAX]; /* by key index; line 0: the default */
 };

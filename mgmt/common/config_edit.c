@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "mgmt/common/config_keys.h"
+#include "mgmt/common/config_reads.h"
 #include "mgmt/common/config_timers.h"
 
 #define LITERAL_BYTES (2 * TOML_STRING_BYTES_MAX + 3)
@@ -279,5 +280,6 @@ int config_edit_load(const char *text, const char *path, struct config *ret_conf
 	snprintf(ret_config->file, sizeof(ret_config->file), "%s", path);
 	config_finish(ret_config);
 	config_timers_choose(ret_config, "");
+	config_reads_choose(ret_config, "");
 	return 0;
 }

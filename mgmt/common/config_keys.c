@@ -56,12 +56,13 @@ const struct config_key config_keys[] = {
 		  "same on every node. With 0, the cluster waits a minute for missing nodes after\n"
 		  "an unclean stop of its machines. With 1, it waits until they return or you run\n"
 		  "\"cairnctl cluster resume\", and needs a copies_min of at least 2." },
-	{ "cluster", "reads", CONFIG_CHOICE, AT(cluster_reads), .value = "\"lease\"",
-	  .choices = "lease confirmed",
-	  .help = "How a node ensures that a read is not stale. Must be the same on every node.\n"
-		  "\"lease\" needs no messages but assumes that clocks run at about the same\n"
-		  "rate. \"confirmed\" checks with a majority after reading the value, which\n"
-		  "adds a round trip but does not depend on clocks." },
+	{ "cluster", "reads", CONFIG_CHOICE, AT(cluster_reads), .value = "\"auto\"",
+	  .choices = "lease confirmed auto",
+	  .help = "How this node ensures that a read is not stale. \"confirmed\" checks with a\n"
+		  "majority, which takes one round trip for each batch of reads. \"lease\" needs\n"
+		  "no messages, but serves stale reads if the machine's clock stops, as that of\n"
+		  "a paused or migrated virtual machine does. \"auto\" selects \"lease\" on a\n"
+		  "machine that is known to be physical, and otherwise \"confirmed\"." },
 	{ "cluster", "keys", CONFIG_TEXT, AT(cluster_keys), .value = "\"\"",
 	  .help = "Absolute path of the key file that authenticates nodes and clients, created\n"
 		  "by \"cairnctl keys new\". The node reloads the file when it changes. If\n"

@@ -47,8 +47,9 @@ static void lengthen(struct config *c, uint64_t *timer, uint64_t wanted, uint64_
 
 void config_timers_choose(struct config *c, const char *root)
 {
-	bool shared = !has_cable(c) && (c->cpu_cores.count == 0 || machine_is_virtual(root) ||
-					machine_cpu_quota(root) != MACHINE_UNLIMITED);
+	bool shared = !has_cable(c) &&
+		      (c->cpu_cores.count == 0 || machine_kind(root) == MACHINE_VIRTUAL ||
+		       machine_cpu_quota(root) != MACHINE_UNLIMITED);
 
 	c->timers_source = shared ? CONFIG_TIMERS_SHARED : CONFIG_TIMERS_DEDICATED;
 	if (sets_timers(c))

@@ -7,6 +7,7 @@
 #include "dataplane/port/netdev_dpdk.h"
 #include "dataplane/port/netdev_plan.h"
 #include "dataplane/worker.h"
+#include "mgmt/common/config_reads.h"
 #include "mgmt/common/streams.h"
 #include "mgmt/common/worker_share.h"
 #include "replication/core/time_units.h"
@@ -65,7 +66,7 @@ static void add_worker(struct footprint *f, const struct config *c, const struct
 		.worker_count = (uint16_t)c->cpu_workers,
 		.service = true,
 		.board = &board,
-		.confirm = c->cluster_reads == CONFIG_READS_CONFIRMED ? &confirm : NULL,
+		.confirm = config_confirms_reads(c) ? &confirm : NULL,
 		.keys = c->cluster_keys[0] ? &keys : NULL,
 		.retransmit_ns = NSEC_PER_MSEC,
 		.replay_ns = NSEC_PER_MSEC,

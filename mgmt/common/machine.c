@@ -237,24 +237,41 @@ uint32_t machine_cpu_count(const char *root)
 				 (machine_cpu_quota(root) - 1) / MACHINE_ONE_CPU + 1);
 }
 
-/* An x86 CPU reports a hypervisor. On arm64, only the firmware's description reveals it. */
-bool machine_is_virtual(const char *root)
+/* Returns whether the firmware's vendor or product name contains one of the NULL-ended names. */
+static bool firmware_names(const char *root, const char *const *names)
 {
-	static const char *const vendors[] = { "QEMU",	  "KVM",	"VMware",	"Xen",
-					       "Google",  "Amazon EC2", "Microsoft",	"Hetzner",
-					       "Alibaba", "OpenStack",	"Apple Virtual" };
-	char line[LINE_BYTES], product[LINE_BYTES];
-	const char *flags = read_line(root, "proc/cpuinfo", "flags", line);
+	char vendor_line[LINE_BYTES], product_line[LINE_BYTES];
+	const char *vendor = read_line(root, "sys/class/dmi/id/sys_vendor", "", vendor_line);
+	const char *product = read_line(root, "sys/class/dmi/id/product_name", "", product_line);
 
-	if (*flags)
-		return strstr(flags, " hypervisor") != NULL;
-	if (strstr(read_line(root, "proc/device-tree/compatible", "", line), "dummy-virt"))
-		return true;
-	const char *vendor = read_line(root, "sys/class/dmi/id/sys_vendor", "", line);
-	const char *name = read_line(root, "sys/class/dmi/id/product_name", "", product);
+	while (*names && !strstr(vendor, *names) && !strstr(product, *names))
+		names++;
+	return *names != NULL;
+}
 
-	for (size_t i = 0; i < ARRAY_LEN(vendors) && !strstr(name, "metal"); i++)
-		if (strstr(vendor, vendors[i]) || strstr(name, vendors[i]))
-			return true;
-	return false;
+/*
+ * An x86 CPU reports a hypervisor, unless that is configured to hide. On arm64, only the firmware's
+ * description reveals one, and an unfamiliar ACPI vendor proves nothing.
+ */
+enum machine_kind machine_kind(const char *root)
+{
+	static const char *const hypervisors[] = { "QEMU",	"KVM",	   "VMware", "Xen",
+						   "OpenStack", "Virtual", NULL };
+	static const char *const clouds[] = { "Google",	 "Amazon EC2", "Microsoft",
+					      "Hetzner", "Alibaba",    NULL };
+	static const char *const bare_metal[] = { "metal", NULL };
+	char line[LINE_BYTES];
+	const char *text = read_line(root, "proc/cpuinfo", "flags", line);
+
+	if (firmware_names(root, hypervisors))
+		return MACHINE_VIRTUAL;
+	if (*text)
+		return strstr(text, " hypervisor") ? MACHINE_VIRTUAL : MACHINE_PHYSICAL;
+	text = read_line(root, "proc/device-tree/compatible", "", line);
+	if (*text)
+		return strstr(text, "virt") || strstr(text, "xen") ? MACHINE_VIRTUAL
+								   : MACHINE_PHYSICAL;
+	if (firmware_names(root, bare_metal))
+		return MACHINE_PHYSICAL;
+	return firmware_names(root, clouds) ? MACHINE_VIRTUAL : MACHINE_UNKNOWN;
 }

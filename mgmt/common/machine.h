@@ -52,6 +52,9 @@ bool machine_cores(cpu_set_t *ret_cores);
 /* Returns the number of usable cores or, if it is lower, the CPU quota rounded up. */
 uint32_t machine_cpu_count(const char *root);
 
-bool machine_is_virtual(const char *root);
+enum machine_kind { MACHINE_UNKNOWN, MACHINE_VIRTUAL, MACHINE_PHYSICAL };
+
+/* Returns MACHINE_UNKNOWN unless the CPU or the firmware gives evidence of either kind. */
+enum machine_kind machine_kind(const char *root);
 
 #endif

@@ -11,6 +11,7 @@
 
 #include "dataplane/background.h"
 #include "dataplane/shards/quota.h"
+#include "mgmt/common/config_reads.h"
 #include "mgmt/common/config_timers.h"
 #include "mgmt/common/ctl_proto.h"
 #include "mgmt/common/footprint.h"
@@ -395,7 +396,7 @@ static void service_settings(const struct node_worker *w, struct worker_config *
 	ret->first = (first->flags | w->sb.flags) & SUPERBLOCK_JOINING ? NULL : &node->first;
 	ret->board = node->board;
 	ret->extent = node_evidence_extent(w);
-	if (node->config->cluster_reads == CONFIG_READS_CONFIRMED)
+	if (config_confirms_reads(node->config))
 		ret->confirm = &node->confirm;
 	ret->control = w->index == 0 ? node->control : NULL;
 	ret->gossip = w->index == 0 ? node->gossip : NULL;

@@ -70,6 +70,8 @@ static void write_settings(const struct lab *lab, uint32_t node, FILE *f)
 		"[cluster]\nid = \"%016" PRIx64 "\"\nname = \"lab\"\nshards = %u\n",
 		node, lab->dir, node, lab->run, node, lab->witnesses >> node & 1 ? "true" : "false",
 		lab->cluster, lab->shards);
+	if (lab->reads[0])
+		fprintf(f, "reads = \"%s\"\n", lab->reads);
 	lab_keys_configure(lab, f);
 	fprintf(f,
 		"\n[cpu]\nworkers = %u\nidle = \"%s\"\n\n"

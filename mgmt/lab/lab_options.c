@@ -139,11 +139,15 @@ static int read_timers(const char *text, struct lab_timers *timers)
 static int read_service(const struct ctl_call *call, struct lab *lab)
 {
 	static const char *const engines[] = { "hermes", "raft", NULL };
+	static const char *const reads[] = { "lease", "confirmed", "auto", NULL };
 	uint64_t witnesses = args_option(call, "witness") ? 1 : 0;
 	const char *word;
 	int rc = choose(call, "engine", engines, &word);
 
 	snprintf(lab->engine, sizeof(lab->engine), "%.7s", word);
+	if (!rc)
+		rc = choose(call, "reads", reads, &word);
+	snprintf(lab->reads, sizeof(lab->reads), "%.15s", word);
 	if (!rc)
 		rc = args_number(call, "witnesses", (struct ctl_range) { 0, NODES_MAX },
 				 &witnesses);

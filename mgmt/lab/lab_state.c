@@ -153,6 +153,7 @@ static void service_json(const struct lab *lab, json_t *o)
 			json_array_append_new(ports, json_integer(lab->gateway[i]));
 	}
 	json_object_set_new(o, "engine", json_string(lab->engine));
+	json_object_set_new(o, "reads", json_string(lab->reads));
 	json_object_set_new(o, "founders", json_integer(lab->founders));
 	json_object_set_new(o, "witnesses", witnesses);
 	json_object_set_new(o, "timers", timers);
@@ -236,6 +237,7 @@ static void service_from_json(const json_t *o, struct lab *lab)
 	size_t i;
 
 	copy_text(o, "engine", lab->engine, sizeof(lab->engine));
+	copy_text(o, "reads", lab->reads, sizeof(lab->reads));
 #define LAB_TIMER(name, value) \
 	lab->timers.name = json_object_get(timers, #name) ? number(timers, #name) : LAB_TIMER_AUTO;
 	LAB_TIMERS(LAB_TIMER)

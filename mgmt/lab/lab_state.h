@@ -13,7 +13,7 @@
  * every 2 ms, which is nothing for a disk.
  *
  * lab.json: "schema" "cairn.lab/1"; "state" "starting" or "up"; "dir"; "links" (LAB_LINKS_NAMES);
- * "nodes", "shards", "workers", "port_base"; "engine" "hermes" or "raft"; "founders";
+ * "nodes", "shards", "workers", "port_base"; "engine" "hermes" or "raft"; "reads"; "founders";
  * "witnesses": numbers of nodes; "timers": {"heartbeat_us", ..}; "cluster" (hex string); "idle";
  * "hugepages"; "keys"; "value_bytes"; "wal_bytes"; "fault" (the faults of the switch, or "off");
  * "run" (the folder RUN); "control": ["RUN/node0/cairnd.sock", ..]; "gateway": where a UDP client
@@ -79,6 +79,7 @@ struct lab {
 	char idle[16];
 	char fault[LAB_FAULT_BYTES];
 	char engine[8];
+	char reads[16]; /* [cluster] reads; empty if the lab does not set it */
 	struct lab_timers timers;
 	uint64_t cluster, keys, wal_bytes;
 	bool for_backup;	 /* it may have the ID of the cluster that was backed up */

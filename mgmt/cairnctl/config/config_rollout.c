@@ -323,10 +323,10 @@ static int fail_refused(const struct target *t, const json_t *body, const char *
 static bool must_match(const char *name)
 {
 	static const char *const names[] = {
-		"cluster.name",		"cluster.reads",      "timers.heartbeat_us",
-		"timers.election_us",	"timers.lease_us",    "timers.detect_us",
-		"timers.recover_ms",	"timers.holddown_ms", "timers.slow_ms",
-		"timers.slow_floor_us", "timers.slow_factor", "cluster.lossy_disks",
+		"cluster.name",	      "timers.heartbeat_us", "timers.election_us",
+		"timers.lease_us",    "timers.detect_us",    "timers.recover_ms",
+		"timers.holddown_ms", "timers.slow_ms",	     "timers.slow_floor_us",
+		"timers.slow_factor", "cluster.lossy_disks",
 	};
 
 	for (size_t i = 0; i < ARRAY_LEN(names); i++)

@@ -14,9 +14,9 @@ def confirm(lab, node):
     path = f"{lab.dir}/node{node}/node.toml"
     with open(path, encoding="utf-8") as f:
         text = f.read()
-    expect("[cluster]\n" in text, f"{path} has [cluster]")
+    expect('reads = "lease"\n' in text, f"{path} selects leases")
     with open(path, "w", encoding="utf-8") as f:
-        f.write(text.replace("[cluster]\n", '[cluster]\nreads = "confirmed"\n'))
+        f.write(text.replace('reads = "lease"', 'reads = "confirmed"'))
     lab.ctl("lab", "kill", node, code=0)
     lab.ctl("lab", "start", node, code=0)
     lab.serving()

@@ -87,7 +87,7 @@ def refusals(lab):
             ("0008", 2, "cluster copies", "cluster.copies_min=3"),
             ("0008", 2, "stop all nodes", "net.port=9000"),
             ("0008", 2, "restart cairnd", "node.data=" + lab.tmp),
-            ("0641", 2, "same on every node", "cluster.reads=confirmed", "--node", 1),
+            ("0641", 2, "same on every node", "cluster.lossy_disks=1", "--node", 1),
             ("0310", 4, "operator", "redis.socket=" + lab.path("redis"), *HOSTS),
             ("0310", 4, "operator", "cluster.keys=" + lab.path("other.keys"), *HOSTS),
             ("0310", 4, "directory", "redis.tls_ca=" + lab.path("ca"), *HOSTS),

@@ -10,6 +10,7 @@
 
 #include <cmocka.h>
 
+#include "mgmt/common/config_reads.h"
 #include "mgmt/common/config_timers.h"
 #include "mgmt/common/machine.h"
 #include "mgmt/common/pages.h"
@@ -124,6 +125,58 @@ static void disks_have_their_own_threshold(void **state)
 	assert_int_equal(config_timers_stall_us(&config), 150000);
 	timers_of(NODE "[timers]\nslow_ms = 2000\n");
 	assert_int_equal(config_timers_stall_us(&config), 0);
+}
+
+static bool confirms(uint64_t setting)
+{
+	struct problem p;
+
+	assert_int_equal(config_parse_text(NODE, strlen(NODE), "f", &config, &p), 0);
+	assert_int_equal(config.cluster_reads, CONFIG_READS_AUTO);
+	config.cluster_reads = setting;
+	config_reads_choose(&config, root);
+	return config_confirms_reads(&config);
+}
+
+static void only_physical_machines_rely_on_leases(void **state)
+{
+	static const struct {
+		const char *flags, *device_tree, *vendor, *product;
+		bool confirms;
+	} machines[] = {
+		{ "fpu lm", NULL, "Dell Inc.", "PowerEdge R650", false },
+		{ "fpu lm", NULL, "Hetzner", "AX102", false },
+		{ "fpu hypervisor lm", NULL, "Dell Inc.", "PowerEdge R650", true },
+		{ "fpu lm", NULL, "QEMU", "Standard PC", true }, /* a hidden hypervisor */
+		{ NULL, "raspberrypi,5-model-b", NULL, NULL, false },
+		{ NULL, "linux,dummy-virt", NULL, NULL, true },
+		{ NULL, "xen,xenvm-4.17", NULL, NULL, true },
+		{ NULL, NULL, "Amazon EC2", "c7g.large", true },
+		{ NULL, NULL, "Amazon EC2", "c7g.metal", false },
+		{ NULL, NULL, "Unfamiliar", "Server", true },
+		{ NULL, NULL, NULL, NULL, true },
+	};
+	static const char *const paths[] = { "proc/cpuinfo", "proc/device-tree/compatible",
+					     "sys/class/dmi/id/sys_vendor",
+					     "sys/class/dmi/id/product_name" };
+
+	(void)state;
+	for (size_t i = 0; i < ARRAY_LEN(machines); i++) {
+		char flags[64];
+		const char *texts[] = { machines[i].flags ? flags : NULL, machines[i].device_tree,
+					machines[i].vendor, machines[i].product };
+
+		if (machines[i].flags)
+			snprintf(flags, sizeof(flags), "flags\t\t: %s", machines[i].flags);
+		for (size_t f = 0; f < ARRAY_LEN(paths); f++) {
+			remove(paths[f]);
+			if (texts[f])
+				put(paths[f], texts[f]);
+		}
+		assert_int_equal(confirms(CONFIG_READS_AUTO), machines[i].confirms);
+		assert_true(confirms(CONFIG_READS_CONFIRMED));
+		assert_false(confirms(CONFIG_READS_LEASE));
+	}
 }
 
 static void shared_machines_get_longer_timers(void **state)
@@ -253,6 +306,8 @@ int main(void)
 		cmocka_unit_test_setup_teardown(a_container_sees_its_v1_group_at_the_top, set_up,
 						tear_down),
 		cmocka_unit_test_setup_teardown(disks_have_their_own_threshold, set_up, tear_down),
+		cmocka_unit_test_setup_teardown(only_physical_machines_rely_on_leases, set_up,
+						tear_down),
 		cmocka_unit_test_setup_teardown(shared_machines_get_longer_timers, set_up,
 						tear_down),
 	};
