@@ -47,6 +47,9 @@
  *    there. Otherwise j could append b to the current segment, and later tear a first batch b + 1
  *    with the same records. That write could complete the body of the old b, and recovery would
  *    then find a whole segment that does not continue the log.
+ *  - If j could not read that header, or ran a release before 0.7.0, it has appended b to the
+ *    current segment nevertheless. The later incarnation's b then counts, and the old first batch
+ *    starts no segment even if it is whole (is_superseded).
  */
 #include "storage/wal.h"
 
@@ -96,42 +99,103 @@ static int look_at_places(struct wal *w)
 }
 
 /* read_first: the batch that this place begins with. 1: it is whole and begins a segment. */
-static int read_first(struct wal *w, uint32_t place, struct wal_segment_info *ret_info)
+static int read_first(struct wal *w, uint32_t place, struct batch_head *head,
+		      struct wal_segment_info *ret_info)
 {
 	const uint8_t *data = w->recovery.reader.data;
-	struct batch_head head;
 	int rc;
 
 	wal_priv_enter(w, place);
 	rc = wal_priv_transfer(w, w->offset_next, BLOCK_BYTES, false);
-	if (rc == 0 && batch_head_decode(data, &head) != RECORD_OK)
+	if (rc == 0 && batch_head_decode(data, head) != RECORD_OK)
 		return 0;
 	if (rc == 0)
-		rc = wal_priv_transfer(w, w->offset_next, (uint32_t)wal_priv_span(&head), false);
+		rc = wal_priv_transfer(w, w->offset_next, (uint32_t)wal_priv_span(head), false);
 	if (rc == -EIO)
 		return 0;
-	if (rc < 0 || crc32c(data + BATCH_HEAD_BYTES, head.body_bytes) != head.body_crc)
+	if (rc < 0 || crc32c(data + BATCH_HEAD_BYTES, head->body_bytes) != head->body_crc)
 		return rc;
-	return wal_priv_segment_read(w, data + BATCH_HEAD_BYTES, head.body_bytes, ret_info);
+	return wal_priv_segment_read(w, data + BATCH_HEAD_BYTES, head->body_bytes, ret_info);
 }
 
-/* find_last: the newest segment whose first batch is whole. 1: there is one. */
+/*
+ * Returns 1 if the block at `at` starts a later incarnation's batch that has the sequence number of
+ * `first`, or that proves such a batch durable. A reused slot holds such proofs for `first` itself.
+ */
+static int supersedes(struct wal *w, uint64_t at, const struct batch_head *first,
+		      bool may_be_reused)
+{
+	struct batch_head head;
+	const uint8_t *batch;
+	int rc = wal_priv_need(w, at, BLOCK_BYTES, &batch);
+
+	if (rc < 0)
+		return rc;
+	if (batch_head_decode(batch, &head) != RECORD_OK ||
+	    !wal_priv_fits(w, &head, at, w->offset_end) || head.incarnation <= first->incarnation)
+		return 0;
+	if (head.seq != first->seq)
+		return head.durable_batch >= first->seq && !may_be_reused;
+	rc = wal_priv_need(w, at, (uint32_t)wal_priv_span(&head), &batch);
+	return rc < 0 ? rc : crc32c(batch + BATCH_HEAD_BYTES, head.body_bytes) == head.body_crc;
+}
+
+/* Returns 1 if the log has continued in the slot `previous` instead of with the batch `first`. */
+static int is_superseded(struct wal *w, const struct batch_head *first,
+			 const struct wal_segment_info *info, uint32_t previous)
+{
+	uint32_t unreadable = 0;
+	int rc = 0;
+
+	wal_priv_enter(w, previous);
+	wal_priv_seek(w, w->offset_next, w->offset_end);
+	for (uint64_t at = w->offset_next; at < w->offset_end && rc == 0; at += BLOCK_BYTES) {
+		rc = supersedes(w, at, first, info->next_place == previous);
+		if (rc == -EIO && ++unreadable < UNREADABLE_MAX)
+			rc = 0;
+	}
+	(void)wal_priv_settle(w);
+	return rc == -EIO ? 0 : rc; /* the walk reports the damage if it needs this segment */
+}
+
+/* Returns the slot whose first batch is the newest that find_last has not examined yet. */
+static uint32_t newest_place(const struct wal_ring *ring)
+{
+	uint32_t best = 0;
+
+	for (uint32_t i = 1; i < ring->count; i++)
+		if (ring->record[i] > ring->record[best])
+			best = i;
+	return best;
+}
+
+/* Returns 1 if the slot starts a segment of the log. */
+static int starts_segment(struct wal *w, uint32_t place, struct wal_segment_info *ret_info)
+{
+	struct wal_segment_info info;
+	struct batch_head head;
+	uint32_t previous;
+	int rc = read_first(w, place, &head, &info);
+
+	w->ring.record[place] = 0;
+	if (rc <= 0)
+		return rc;
+	previous = newest_place(&w->ring);
+	rc = w->ring.record[previous] != 0 ? is_superseded(w, &head, &info, previous) : 0;
+	if (rc != 0)
+		return rc < 0 ? rc : 0;
+	*ret_info = info;
+	return 1;
+}
+
+/* Finds the newest segment whose first batch is whole and not superseded. 1: there is one. */
 static int find_last(struct wal *w, struct wal_segment_info *ret_info)
 {
 	struct wal_ring *ring = &w->ring;
 	int rc = look_at_places(w);
 
-	while (rc == 0) {
-		uint32_t best = 0;
-
-		for (uint32_t i = 1; i < ring->count; i++)
-			if (ring->record[i] > ring->record[best])
-				best = i;
-		if (ring->record[best] == 0)
-			break;
-		rc = read_first(w, best, ret_info);
-		ring->record[best] = 0;
-	}
+	while (rc == 0 && ring->record[newest_place(ring)] != 0)
+		rc = starts_segment(w, newest_place(ring), ret_info);
 	memset(ring->record, 0, sizeof(ring->record));
 	return rc;
 }

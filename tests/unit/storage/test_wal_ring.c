@@ -387,10 +387,145 @@ static void a_torn_first_batch_stays_dead(void **state)
 	assert_true(make_room(&r));
 	put(&r, 2);
 	drain(&r);
-	if (memcmp(block, whole, BATCH_HEAD_BYTES) == 0)
-		memcpy(block, whole, BLOCK_BYTES);
+	assert_memory_not_equal(block, whole, BATCH_HEAD_BYTES);
 	assert_int_equal(start(&r, found), 0);
 	assert_int_equal(found[2], 1);
+	end(&r);
+}
+
+static uint64_t write_key(struct ring *r, uint32_t k)
+{
+	uint64_t offset = r->wal->offset_next;
+
+	r->key[k] = (struct ring_key) { .version = 1, .bytes = 800 };
+	put(r, k);
+	drain(r);
+	return offset;
+}
+
+/*
+ * Writes key 0 to segment 1, and key 1 in the first batch of segment 2. That batch is torn, but the
+ * next start does not see its header and continues in segment 1. Returns the batch's block.
+ */
+static uint8_t *overlook_first_batch(struct ring *r, uint32_t oldest_live, uint8_t *ret_batch)
+{
+	uint64_t found[KEYS];
+	uint8_t *block;
+
+	format(r, 7);
+	assert_int_equal(start(r, found), 0);
+	wal_begin(r->wal, 1);
+	write_key(r, 0);
+	wal_begin(r->wal, oldest_live);
+	block = sim_disk_image(r->dev) + write_key(r, 1);
+	memcpy(ret_batch, block, BLOCK_BYTES);
+	memset(block, 0, BLOCK_BYTES);
+	assert_int_equal(start(r, found), 0);
+	assert_int_equal(wal_segment(r->wal), 1);
+	return block;
+}
+
+/* Releases before 0.7.0 appended to a segment whose successor had a torn first batch. */
+static void outdated_first_batch_is_ignored(void **state)
+{
+	(void)state;
+	for (uint32_t oldest_live = 1; oldest_live <= 2; oldest_live++) {
+		uint8_t batch[BLOCK_BYTES];
+		uint64_t found[KEYS];
+		struct ring r;
+		uint8_t *block = overlook_first_batch(&r, oldest_live, batch);
+
+		write_key(&r, 2);
+		memcpy(block, batch, SIM_SECTOR_BYTES);
+		assert_int_equal(start(&r, found), 0);
+		write_key(&r, 3);
+		memcpy(block, batch, BLOCK_BYTES); /* another torn write completes the body */
+		assert_int_equal(start(&r, found), 0);
+		assert_true(found[0] && !found[1] && found[2] && found[3]);
+		wal_begin(r.wal, 1);
+		write_key(&r, 4);
+		assert_int_equal(start(&r, found), 0);
+		assert_true(found[0] && !found[1] && found[2] && found[3] && found[4]);
+		end(&r);
+	}
+}
+
+/* The outdated batch must not pass for the continuation of a segment that is cut short. */
+static void outdated_first_batch_hides_no_damage(void **state)
+{
+	(void)state;
+	for (uint32_t byte = 0; byte <= BATCH_HEAD_BYTES; byte += BATCH_HEAD_BYTES) {
+		uint8_t batch[BLOCK_BYTES];
+		uint64_t found[KEYS];
+		struct ring r;
+		uint8_t *block = overlook_first_batch(&r, 1, batch);
+		uint64_t offset = write_key(&r, 2);
+
+		write_key(&r, 3);
+		memcpy(block, batch, BLOCK_BYTES);
+		sim_disk_rot(r.dev, offset + byte);
+		assert_int_equal(start(&r, found), -EBADMSG);
+		end(&r);
+	}
+}
+
+/* A torn batch supersedes nothing: a release before 0.8.0 may have continued without it. */
+static void torn_batch_outdates_no_segment(void **state)
+{
+	uint8_t batch[BLOCK_BYTES];
+	uint64_t found[KEYS];
+	struct ring r;
+	uint8_t *block = overlook_first_batch(&r, 1, batch);
+
+	(void)state;
+	sim_disk_rot(r.dev, write_key(&r, 2) + BATCH_HEAD_BYTES);
+	memcpy(block, batch, BLOCK_BYTES);
+	assert_int_equal(start(&r, found), 0);
+	assert_true(found[1] && !found[2]);
+	end(&r);
+}
+
+/* The disk has lost the durable batch that replaced the outdated one. */
+static void outdated_first_batch_hides_no_lost_write(void **state)
+{
+	uint8_t batch[BLOCK_BYTES];
+	uint64_t found[KEYS];
+	struct ring r;
+	uint8_t *block = overlook_first_batch(&r, 1, batch);
+
+	(void)state;
+	write_key(&r, 2);
+	wal_begin(r.wal, 1);
+	write_key(&r, 3);
+	write_key(&r, 4);
+	memcpy(block, batch, BLOCK_BYTES);
+	assert_int_equal(start(&r, found), -EBADMSG);
+	end(&r);
+}
+
+/* Segment 3 reuses the slot of segment 1, and only its second batch reaches the disk. */
+static void reused_slot_outdates_no_segment(void **state)
+{
+	uint8_t batch[BLOCK_BYTES], *block;
+	uint64_t found[KEYS];
+	struct ring r;
+
+	(void)state;
+	format(&r, 8);
+	assert_int_equal(start(&r, found), 0);
+	wal_begin(r.wal, 1);
+	block = sim_disk_image(r.dev) + write_key(&r, 0);
+	memcpy(batch, block, BLOCK_BYTES);
+	wal_begin(r.wal, 2);
+	write_key(&r, 1);
+	assert_int_equal(start(&r, found), 0);
+	wal_begin(r.wal, 2);
+	assert_ptr_equal(sim_disk_image(r.dev) + r.wal->offset_next, block);
+	must(wal_submit(r.wal, r.now_ns += 100000) == 0);
+	write_key(&r, 2);
+	memcpy(block, batch, BLOCK_BYTES);
+	assert_int_equal(start(&r, found), 0);
+	assert_true(!found[0] && found[1] && !found[2]);
 	end(&r);
 }
 
@@ -403,6 +538,11 @@ int main(void)
 		cmocka_unit_test(full_of_what_counts),
 		cmocka_unit_test(a_bare_segment_tells_of_no_life),
 		cmocka_unit_test(a_torn_first_batch_stays_dead),
+		cmocka_unit_test(outdated_first_batch_is_ignored),
+		cmocka_unit_test(outdated_first_batch_hides_no_damage),
+		cmocka_unit_test(outdated_first_batch_hides_no_lost_write),
+		cmocka_unit_test(torn_batch_outdates_no_segment),
+		cmocka_unit_test(reused_slot_outdates_no_segment),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -374,12 +374,43 @@ static void one_superblock(void **state)
 	end(&l);
 }
 
+/* Recovery cannot read the header of a torn first batch. A later torn write completes its body. */
+static void unreadable_first_batch_is_superseded(void **state)
+{
+	uint64_t at, version;
+	struct log l;
+
+	(void)state;
+	make(&l, SEGMENT_BYTES);
+	put(&l, 100);
+	wal_begin(l.wal, 1);
+	at = l.wal->offset_next;
+	put(&l, 100);
+	l.dev.image[at + BATCH_HEAD_BYTES] ^= 1;
+	l.dev.bad[at / BLOCK_BYTES] = true;
+	assert_int_equal(start(&l), 0);
+	assert_int_equal(l.found, 1);
+	put(&l, 100);
+	version = l.version;
+	assert_int_equal(wal_segment(l.wal), 1);
+
+	l.dev.bad[at / BLOCK_BYTES] = false;
+	l.dev.image[at + BATCH_HEAD_BYTES] ^= 1;
+	assert_int_equal(start(&l), 0);
+	assert_int_equal(l.found, version);
+	end(&l);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(like_a_damaged_block), cmocka_unit_test(a_hidden_proof),
-		cmocka_unit_test(out_of_reach),		cmocka_unit_test(goes_on),
-		cmocka_unit_test(a_broken_disk),	cmocka_unit_test(one_superblock),
+		cmocka_unit_test(like_a_damaged_block),
+		cmocka_unit_test(a_hidden_proof),
+		cmocka_unit_test(out_of_reach),
+		cmocka_unit_test(goes_on),
+		cmocka_unit_test(a_broken_disk),
+		cmocka_unit_test(one_superblock),
+		cmocka_unit_test(unreadable_first_batch_is_superseded),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
