@@ -293,6 +293,7 @@ unit_tests = [
   {'name': 'client_core', 'deps': client_core_dep, 'rigs': ['client']},
   {'name': 'client_once', 'deps': client_core_dep, 'rigs': ['client']},
   {'name': 'client_retry', 'deps': client_core_dep, 'rigs': ['client']},
+  {'name': 'client_marks', 'deps': [worker_deps, client_core_dep], 'rigs': ['service']},
   {'name': 'client_path', 'deps': client_core_dep, 'rigs': ['client']},
   {'name': 'client_route', 'deps': client_core_dep, 'rigs': ['client']},
   {'name': 'client_scan', 'deps': client_core_dep, 'rigs': ['client']},

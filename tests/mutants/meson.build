@@ -86,7 +86,7 @@ mutant_units = ['bundle', 'judge', 'feed', 'replicated_log', 'log_writer',
   'worker_body', 'worker_fetch', 'worker_spill',
   'worker_clients', 'worker_life', 'worker_ring', 'worker_wait', 'push',
   'local_reads', 'local_store', 'store_reader', 'salvage_conflicts', 'salvage_sessions',
-  'budget', 'retry',
+  'budget', 'retry', 'client_marks',
 ]
 backup_rules = files('../../mgmt/backup/destination/catalog.c',
   '../../mgmt/backup/destination/plan.c', '../../mgmt/backup/destination/policy.c')

@@ -325,12 +325,6 @@ bool client_core_end_sessions(struct client_core *c, uint8_t server, uint64_t no
 /* Sets how many full datagrams the transport can buffer, which limits the values pushed to it. */
 void client_core_buffers(struct client_core *c, uint32_t datagrams);
 
-/*
- * client_core_slept: the machine was suspended until now_ns, which these times do not show: what
- * was sent before is older than they say.
- */
-void client_core_slept(struct client_core *c, uint64_t now_ns);
-
 /* client_core_open: operations open (submitted, completion not yet taken). */
 uint32_t client_core_open(const struct client_core *c);
 

@@ -21,12 +21,12 @@
  *     from the home only if nobody was asked after it, and from the retrier only if it was the
  *     only one: a late copy of the request must find a node that remembers its answer. Otherwise
  *     such an answer leaves the outcome UNKNOWN.
- *  4. A node says how far back it remembers whatever it has seen. So one that has lost the session
- *     of a first attempt may still know that the request never was there, and gets it again. If it
- *     cannot, nobody can while it lives: EVICTED. So it is when all that were asked elsewhere have
+ *  4. OPENED reports whether a node can have forgotten a request (marks.h). One that lost the
+ * session of a first attempt may still know that the request never was there, and gets it again. If
+ * it cannot, nobody can while it lives: EVICTED. So it is when all that were asked elsewhere have
  *     forgotten too much.
  *  5. A server whose memory of this client may have a hole where the request is (struct
- * server_session, first, known_from and sure_ns) is not asked: an OPEN that travelled long may have
+ * server_session, first, known_from and is_sure) is not asked: an OPEN that travelled long may have
  * made its session anew. Reads have no such worries: they go to the next server under the same
  * request id.
  */
@@ -59,8 +59,7 @@ static bool remembers(const struct server_session *ss, const struct op *op)
 {
 	if (ss->first == 0 || op->id < ss->first)
 		return true;
-	return ss->state == SESSION_OPEN &&
-	       (op->id >= ss->known_from || op->sent_ns >= ss->sure_ns);
+	return ss->state == SESSION_OPEN && (op->id >= ss->known_from || ss->is_sure);
 }
 
 /* server_after: the next usable server after this one that is not in `without`, or SERVER_NONE. */
@@ -142,6 +141,8 @@ static void visit(struct client_core *c, struct op *op, uint32_t session)
 		op->attempts = 0;
 	op_move(c, op, op->id ? OP_RESEND : OP_WAITING, session);
 	op_arm(c, op, op_again_at(c, op, failover_ns(c, op)));
+	if (op->state == OP_WAITING && op_is_update(op))
+		marks_on_update(c, op_session(c, op));
 	session_wake(c, op_session(c, op));
 }
 
@@ -365,7 +366,7 @@ void retry_timer(struct client_core *c, struct op *op)
 	 * Queued operations also move away from an unresponsive server. Otherwise, each window of
 	 * operations would wait for its own failover timeout.
 	 */
-	bool responds = ss->state == SESSION_OPEN && ss->avoid_ns == 0;
+	bool responds = ss->state == SESSION_OPEN && ss->avoid_ns == 0 && !ss->marks.is_awaited;
 
 	datagram_max_on_timeout(c, op);
 	if (op->state == OP_PAUSED) {
@@ -433,7 +434,7 @@ void retry_opened(struct client_core *c, struct server_session *ss, uint32_t was
 		if (!op || op->id != id || !op->forgotten || op_session(c, op) != ss)
 			continue;
 		op->forgotten = false;
-		if (was == 0 || (was == ss->incarnation && op->sent_ns < ss->sure_ns))
+		if (was == 0 || (was == ss->incarnation && !ss->is_sure))
 			op_evicted(c, op);
 		else if (was != ss->incarnation)
 			retry_begin(c, op, was, ss->server);

@@ -117,6 +117,8 @@ void op_start(struct client_core *c, struct op *op, uint32_t session)
 	op_move(c, op, OP_WAITING, session);
 	op->silent_ns = op_again_at(c, op, retry_patience_ns(c, op));
 	op_arm(c, op, op->any && c->config.failover_ns ? op->silent_ns : op->deadline_ns);
+	if (op_is_update(op))
+		marks_on_update(c, op_session(c, op));
 	session_wake(c, op_session(c, op));
 }
 

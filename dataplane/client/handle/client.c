@@ -74,15 +74,6 @@ uint64_t client_clock_ns(void)
 	return (uint64_t)t.tv_sec * NS_PER_S + (uint64_t)t.tv_nsec;
 }
 
-int64_t client_clocks_differ(clockid_t first, clockid_t second)
-{
-	struct timespec a, b;
-
-	clock_gettime(first, &a);
-	clock_gettime(second, &b);
-	return (a.tv_sec - b.tv_sec) * (int64_t)NS_PER_S + a.tv_nsec - b.tv_nsec;
-}
-
 static uint64_t add_saturated(uint64_t a, uint64_t b)
 {
 	return a > UINT64_MAX - b ? UINT64_MAX : a + b;

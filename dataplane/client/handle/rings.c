@@ -190,7 +190,7 @@ static uint32_t receive_from(struct cairn *c, uint8_t server)
 		 */
 		s->alive_ns = c->now_ns = client_clock_ns();
 		for (; (bytes = shm_ring_take(&s->link.replies[w], payload)) > 0; count++)
-			datagrams_input(c, server, payload, (uint32_t)bytes);
+			client_core_input(c->core, server, payload, (uint32_t)bytes, c->now_ns);
 	}
 	if (bytes == SHM_RING_CORRUPT)
 		fall_back(c, server);

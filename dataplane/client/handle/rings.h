@@ -48,7 +48,7 @@ bool rings_put(struct cairn *c, uint8_t server, uint16_t shard, const uint8_t *p
 	       uint32_t bytes);
 void rings_flush(struct rings *r);
 
-/* Passes all replies to datagrams_input and returns their number. Call after reading the socket. */
+/* Passes all replies to the client core and returns their number. Call after reading the socket. */
 uint32_t rings_receive(struct cairn *c);
 
 /* Makes the next reply wake the UDP socket. Returns true if a reply is already waiting. */

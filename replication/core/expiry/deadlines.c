@@ -95,24 +95,33 @@ enum status deadlines_refusal(const struct replica *r, const struct wire_message
 
 void deadlines_send_clocks(struct replica *r, uint8_t to, struct actions *a)
 {
-	struct wire_message *m;
+	uint16_t bytes;
 
 	to &= replica_introduced(r);
 	if (to == 0 || !r->limits.has_wall)
 		return;
-	m = replica_send(r, a, to, WIRE_CLOCKS);
-	m->value = r->packed_clocks;
-	m->value_bytes =
-		clocks_pack(&r->clocks, own_wall_ms(r, r->now_ns), r->now_ns, r->packed_clocks);
+	bytes = clocks_pack(&r->clocks, own_wall_ms(r, r->now_ns), r->now_ns, r->packed_clocks);
+	for (; to != 0 && actions_room(a); to &= to - 1) {
+		uint8_t node = (uint8_t)__builtin_ctz(to);
+		struct wire_message *m = replica_send(r, a, replica_bit(node), WIRE_CLOCKS);
+
+		m->ts.version = replica_mark(r, r->now_ns);
+		m->id = r->marks[node].received;
+		m->value = r->packed_clocks;
+		m->value_bytes = bytes;
+	}
 }
 
 void deadlines_on_clocks(struct replica *r, const struct event *ev)
 {
 	const struct wire_header *h = ev->header;
+	const struct wire_message *m = ev->message;
 
-	if (h->from_incarnation != r->peers[h->from].incarnation)
+	if (h->from_incarnation != r->peers[h->from].incarnation) {
 		r->counters.stale_incarnation++;
-	else if (!clocks_merge(&r->clocks, h->from, ev->message->value, ev->message->value_bytes,
-			       r->now_ns))
+		return;
+	}
+	mark_history_add(&r->marks[h->from], (struct mark_echo) { m->ts.version, m->id });
+	if (!clocks_merge(&r->clocks, h->from, m->value, m->value_bytes, r->now_ns))
 		r->counters.bad_request++;
 }

@@ -1,3 +1,3 @@
 # SPDX-License-Identifier: Apache-2.0
 replication_sources += files('session.c')
-replication_other_sources += files('session_copy.c', 'session_gaps.c')
+replication_other_sources += files('mark.c', 'session_copy.c', 'session_gaps.c')

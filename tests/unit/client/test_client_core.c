@@ -20,8 +20,8 @@ static int setup(void **state)
 }
 
 /*
- * S-KNOWN: a node that has made room for others says how far back it remembers what it has seen:
- * what was first sent later never was there, and goes there again. What is older may have been.
+ * A client resends an update to a node before 0.8.0 only if the node has forgotten nothing. The age
+ * of the node's horizon proves nothing, because the client's clock may have stopped.
  */
 static void test_forgotten_session(void **state)
 {
@@ -34,32 +34,14 @@ static void test_forgotten_session(void **state)
 	assert_int_equal(r->seen[0].flags, 0);
 	answer(r, r->session, 1, STATUS_NO_SESSION);
 	r->session++;
-	r->remembers_ns = 100;
+	r->remembers_ns = UINT64_MAX;
 	answer_open(r);
 	assert_true(pull(r));
 	assert_int_equal(r->seen[0].id, 1);
 	assert_int_equal(r->seen[0].flags, WIRE_OLD | WIRE_SURE);
-	r->now_ns += 100;
+	r->remembers_ns = 1000000000;
 	answer(r, r->session, 1, STATUS_NO_SESSION);
 	r->session++;
-	answer_open(r);
-	assert_false(pull(r));
-	expect(r, 1, STATUS_EVICTED);
-}
-
-/* Nobody can tell how old an update is that was sent before the machine slept. */
-static void test_forgotten_while_asleep(void **state)
-{
-	struct rig *r = *state;
-
-	r->any = false;
-	submit(r, WIRE_PUT, "k", 1);
-	answer_open(r);
-	assert_true(pull(r));
-	answer(r, r->session, 1, STATUS_NO_SESSION);
-	r->session++;
-	r->remembers_ns = 100;
-	client_core_slept(r->core, ++r->now_ns);
 	answer_open(r);
 	assert_false(pull(r));
 	expect(r, 1, STATUS_EVICTED);
@@ -958,8 +940,6 @@ int main(void)
 		TEST(test_malformed),
 		TEST(test_bad_network),
 		cmocka_unit_test_setup_teardown(test_forgotten_session, setup_failover,
-						rig_teardown),
-		cmocka_unit_test_setup_teardown(test_forgotten_while_asleep, setup_failover,
 						rig_teardown),
 		cmocka_unit_test(test_wheel),
 	};

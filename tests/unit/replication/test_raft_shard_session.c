@@ -428,12 +428,12 @@ static uint64_t sure_from_ns(bool confirm_reads)
 	return sure_ns;
 }
 
-/* A node with a fast clock would overstate how long it has remembered every update. */
-static void confirmed_mode_reports_no_horizon(void **state)
+/* Without the horizon, a client before 0.8.0 would get EVICTED in every failover. */
+static void both_modes_report_the_horizon(void **state)
 {
 	(void)state;
 	assert_true(sure_from_ns(false) != UINT64_MAX);
-	assert_true(sure_from_ns(true) == UINT64_MAX);
+	assert_true(sure_from_ns(true) != UINT64_MAX);
 }
 
 int main(void)
@@ -443,7 +443,7 @@ int main(void)
 		cmocka_unit_test(request_below_window_is_dropped),
 		cmocka_unit_test(a_node_behind_serves_new_clients),
 		cmocka_unit_test(forgotten_stays_forgotten),
-		cmocka_unit_test(confirmed_mode_reports_no_horizon),
+		cmocka_unit_test(both_modes_report_the_horizon),
 		cmocka_unit_test(forgotten_during_a_copy),
 		cmocka_unit_test(remade_during_a_copy),
 		cmocka_unit_test(asked_again_after_a_copy),
