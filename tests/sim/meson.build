@@ -33,6 +33,7 @@ sim_rig_sources = files(
   'sim_cuts.c',
   'sim_feed.c',
   'sim_flood.c',
+  'sim_freeze.c',
   'sim_image.c',
   'sim_lap.c',
   'sim_large.c',
@@ -58,6 +59,7 @@ sim_rig_sources = files(
   'sim_restart.c',
   'sim_retention.c',
   'sim_return.c',
+  'sim_rollback.c',
   'sim_range.c',
   'sim_scan.c',
   'sim_service.c',
@@ -100,8 +102,9 @@ sim_long = get_option('buildtype') == 'release' and not meson.is_cross_build()
 test('sim', cairn_sim, args: ['--seeds', meson.is_cross_build() ? '20' : '200'],
   suite: 'sim', timeout: 900, is_parallel: false)
 
-# These switches are newer than the seeds that use this list, and would change their plans.
-pinned = ['--without', 'batches,hosted,narrow,stall,windows']
+# These switches are newer than the seeds that use these lists, and would change their plans.
+physical = ['--without', 'freeze,rollback,virtual']
+pinned = ['--without', physical[1] + ',batches,hosted,narrow,stall,windows']
 
 if not meson.is_cross_build()
   test('sim_disaster', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,
@@ -137,7 +140,7 @@ if not meson.is_cross_build()
     args: [pinned, '--seed', '975829165172'])
   # The others lose an entry whose result a node has logged, but not yet its effects.
   test('sim_lost_applied_entry', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,
-    args: ['--seed', '37', '--with', 'cuts', '--without', 'stall,watch'])
+    args: [physical, '--seed', '37', '--with', 'cuts', '--without', 'stall,watch'])
   # A salvage meets an unfinished transaction from before an earlier unsafe recovery.
   test('sim_salvage_after_recovery', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,
     args: [pinned, '--seed', '975829156720'])
@@ -202,62 +205,68 @@ if not meson.is_cross_build()
   test('sim_paced_migration', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,
     args: ['--only', 'shards,workers,paced', '--seeds', '2'])
   # Both voters have stale disks, so the tiebreaker must wait until they have caught up.
-  test('sim_stale_voters', cairn_sim, suite: 'sim', timeout: 300, args: ['--seed', '455074215002'])
+  test('sim_stale_voters', cairn_sim, suite: 'sim', timeout: 300,
+    args: [physical, '--seed', '455074215002'])
   # A full cluster admits a neutral transaction before a new node's first HELLO.
   test('sim_silent_new_node', cairn_sim, suite: 'sim', timeout: 300,
-    args: ['--seed', '985860612145'])
+    args: [physical, '--seed', '985860612145'])
   # Likewise after a restart of the Raft leader, while a member is down.
   test('sim_silent_member', cairn_sim, suite: 'sim',
-    args: ['--seed', '170430550071', '--without', 'stall'])
+    args: [physical, '--seed', '170430550071', '--without', 'stall'])
   # The disk of a snapshot's receiver hangs while clients delete keys.
   test('sim_hung_receiver', cairn_sim, suite: 'sim',
-    args: ['--seed', '170430560668', '--without', 'cuts'])
+    args: [physical, '--seed', '170430560668', '--without', 'cuts'])
   # Before an unsafe recovery, entries of a lower term have replaced the end of a Raft log.
   test('sim_replaced_by_lower_term', cairn_sim, suite: 'sim',
-    args: ['--seed', '5236616404', '--without', 'stall'])
+    args: [physical, '--seed', '5236616404', '--without', 'stall'])
   # A disk rolls back unnoticed while another one is stale and the third copy is down.
-  test('sim_stale_and_lossy', cairn_sim, suite: 'sim', args: ['--seed', '1390'])
+  test('sim_stale_and_lossy', cairn_sim, suite: 'sim', args: [physical, '--seed', '1390'])
   # After a power failure, one founder is down and another has never been registered.
-  test('sim_unregistered_voter', cairn_sim, suite: 'sim', args: ['--seed', '9012', '--without', 'hosted'])
+  test('sim_unregistered_voter', cairn_sim, suite: 'sim',
+    args: [physical, '--seed', '9012', '--without', 'hosted'])
   # Two of four voters are suspect, one is down, and one has lost its log and sends no reports.
   test('sim_resume_beside_lost_log', cairn_sim, suite: 'sim',
-    args: ['--seed', '221062017827', '--with', 'baddisk,overlap,power,lossy'])
+    args: [physical, '--seed', '221062017827', '--with', 'baddisk,overlap,power,lossy'])
   # A deposed leader commits with an acknowledgement from a follower that has a new leader by now.
-  test('sim_deposed_commit', cairn_sim, suite: 'sim', args: ['--seed', '319522594987'])
+  test('sim_deposed_commit', cairn_sim, suite: 'sim', args: [physical, '--seed', '319522594987'])
   # A lock's main record does not fit beside its own record of values.
-  test('sim_own_record', cairn_sim, suite: 'sim', timeout: 300, args: ['--seed', '743396230340'])
+  test('sim_own_record', cairn_sim, suite: 'sim', timeout: 300,
+    args: [physical, '--seed', '743396230340'])
   # Only an unfinished snapshot shows that the other running node has lost committed entries.
   test('sim_snapshot_ahead', cairn_sim, suite: 'sim',
-    args: ['--seed', '342557012193', '--without', 'stall'])
+    args: [physical, '--seed', '342557012193', '--without', 'stall'])
   # Background verification pauses for a narrow link, and still clears the alarm.
-  test('sim_narrow_pass', cairn_sim, suite: 'sim', args: ['--seed', '170430550388'])
+  test('sim_narrow_pass', cairn_sim, suite: 'sim', args: [physical, '--seed', '170430550388'])
   # The only data that survives is on a node that knows of its own removal.
-  test('sim_removed_survivor', cairn_sim, suite: 'sim', args: ['--seed', '2930617519'])
+  test('sim_removed_survivor', cairn_sim, suite: 'sim', args: [physical, '--seed', '2930617519'])
   # A salvage must skip the requests that the node skipped because of an earlier recovery.
-  test('sim_salvage_skipped_request', cairn_sim, suite: 'sim', args: ['--seed', '3028051852'])
+  test('sim_salvage_skipped_request', cairn_sim, suite: 'sim',
+    args: [physical, '--seed', '3028051852'])
   # After a disk has lost entries, a node returns with a later revision of the abandoned history.
-  test('sim_abandoned_revision', cairn_sim, suite: 'sim', args: ['--seed', '3225841103'])
+  test('sim_abandoned_revision', cairn_sim, suite: 'sim', args: [physical, '--seed', '3225841103'])
   # A new leader pins its tombstones for a transfer, and must wait to apply inherited entries.
-  test('sim_inherited_entries', cairn_sim, suite: 'sim', args: ['--seed', '4470387639'])
+  test('sim_inherited_entries', cairn_sim, suite: 'sim', args: [physical, '--seed', '4470387639'])
   # One of four disks is lost, and a second that was damaged earlier is replaced. The remedy applies.
-  test('sim_replaced_after_loss', cairn_sim, suite: 'sim', args: ['--seed', '3225841765'])
+  test('sim_replaced_after_loss', cairn_sim, suite: 'sim', args: [physical, '--seed', '3225841765'])
   # The data outgrows a removed node that still receives Raft entries. Its removal must finish.
-  test('sim_outgrown_after_removal', cairn_sim, suite: 'sim', args: ['--seed', '2930618920'])
+  test('sim_outgrown_after_removal', cairn_sim, suite: 'sim',
+    args: [physical, '--seed', '2930618920'])
   # Abandoned uploads take the memory that a nearly full Hermes member needs for an INV.
-  test('sim_inv_needs_memory', cairn_sim, suite: 'sim', args: ['--seed', '10087'])
+  test('sim_inv_needs_memory', cairn_sim, suite: 'sim', args: [physical, '--seed', '10087'])
   # In a read-only view, a shadow repeats a commit and restarts before its copy is durable.
-  test('sim_shadow_repeats_commit', cairn_sim, suite: 'sim', args: ['--seed', '2930630192'])
+  test('sim_shadow_repeats_commit', cairn_sim, suite: 'sim',
+    args: [physical, '--seed', '2930630192'])
   # A node copies from a disk that has rolled back. Two of three disks are then stale, so the cluster
   # stops, and an unsafe recovery continues from the third.
-  test('sim_rollback_spreads', cairn_sim, suite: 'sim', args: ['--seed', '4030324445608'])
+  test('sim_rollback_spreads', cairn_sim, suite: 'sim', args: [physical, '--seed', '4030324445608'])
   # Three throttled transfers run in turn, and short ranges make each copy its keys several times.
   test('sim_short_ranges', cairn_sim, suite: 'sim', timeout: 300,
-    args: ['--seed', '1214076871166', '--with', 'crash,move,overlap'])
+    args: [physical, '--seed', '1214076871166', '--with', 'crash,move,overlap'])
   # A removed node of release 0.3.0 learns of a restart view that raises the cluster version.
-  test('sim_adapted_state', cairn_sim, suite: 'sim', args: ['--seed', '1663196638702'])
+  test('sim_adapted_state', cairn_sim, suite: 'sim', args: [physical, '--seed', '1663196638702'])
   # A node has refused a retry, and the client has lost some of its responses.
   test('sim_refused_retry', cairn_sim, suite: 'sim',
-    args: ['--seed', '2108512030916', '--with', 'baddisk,olddisk,overlap'])
+    args: [physical, '--seed', '2108512030916', '--with', 'baddisk,olddisk,overlap'])
   test('sim_hot', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,
     args: ['--only', 'hot', '--seeds', '8', '--combined-min', '1000'])
   test('sim_settings', python, suite: 'sim', args: [files('settings.py'), cairn_sim])

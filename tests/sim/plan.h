@@ -52,7 +52,8 @@ struct plan_service {
 	uint8_t founders;
 	uint8_t witness; /* node + 1 of one that holds no data; 0: none */
 	uint8_t copies_min;
-	bool confirmed; /* reads rest on a majority's word, not on clocks */
+	bool confirmed;	       /* reads rest on a majority's word, not on clocks */
+	uint8_t virtual_nodes; /* bitmap of the virtual machines; `confirmed` implies all */
 	uint64_t heartbeat_ns, election_ns, lease_ns, detect_ns, recover_ns, holddown_ns, slow_ns;
 	uint64_t slow_floor_ns, stall_ns, idle_ns;
 	uint64_t spawn_ns; /* a process that must restart is back after this */
@@ -62,7 +63,7 @@ struct plan_service {
 	uint32_t move_ppm;	  /* crashes after which the node, or all, have other addresses */
 	uint32_t down_notice_ppm; /* crashes that a supervisor sees, and tells the others of */
 	uint32_t role_ppm;	  /* faults that look for a victim by what it is in the cluster */
-	struct plan_fault command, flap, slow_node, old_copy;
+	struct plan_fault command, flap, slow_node, old_copy, rollback;
 };
 
 /* Overlapping faults (sim_overlap.h). */
@@ -82,6 +83,7 @@ struct plan {
 	struct plan_fault crash, partition, pause, disk_error, slow, clog, replay;
 	struct plan_fault lost_write, misdirect, rot;
 	struct plan_fault clock;
+	struct plan_fault node_freeze, client_freeze; /* sim_freeze.h */
 	uint32_t crash_all_ppm;	  /* of crashes: every node at once; as many hit two */
 	uint32_t crash_busy_ppm;  /* of crashes: right when a write is in flight */
 	uint32_t crash_step_ppm;  /* of crashes: between two frames or writes of one round */

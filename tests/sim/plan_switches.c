@@ -61,6 +61,13 @@ static void confirm_reads(struct plan *p, struct rng *r)
 	p->service.confirmed = true;
 }
 
+static void use_virtual_machines(struct plan *p, struct rng *r)
+{
+	uint8_t all = (uint8_t)((1u << p->nodes) - 1);
+
+	p->service.virtual_nodes = rng_chance(r, 600000) ? all : (uint8_t)rng_range(r, 1, all);
+}
+
 static void slow_idle_heartbeats(struct plan *p, struct rng *r)
 {
 	p->service.idle_ns = p->service.heartbeat_ns;
@@ -459,6 +466,21 @@ static void disturb_clocks(struct plan *p, struct rng *r)
 	p->partition.length_ns *= 4;
 }
 
+/* Within this time, the other nodes usually exclude a silent node and accept writes again. */
+static uint64_t failover_ns(const struct plan_service *v)
+{
+	return max_u64(v->lease_ns, v->detect_ns) + 3 * v->election_ns;
+}
+
+/* A frozen client returns after the nodes may have evicted its session. */
+static void freeze_machines(struct plan *p, struct rng *r)
+{
+	p->node_freeze = recurring(p, r, 2, 5);
+	p->node_freeze.length_ns = failover_ns(&p->service);
+	p->client_freeze = recurring(p, r, 3, 12);
+	p->client_freeze.length_ns = p->service.election_ns * PICK(r, 2, 5, 10);
+}
+
 static void fail_writes(struct plan *p, struct rng *r)
 {
 	p->disk_error = recurring(p, r, 1, 4);
@@ -515,6 +537,12 @@ static void misplace_writes(struct plan *p, struct rng *r)
 static void restore_old_disks(struct plan *p, struct rng *r)
 {
 	p->service.old_copy = recurring(p, r, 3, 8);
+}
+
+static void roll_back_in_partitions(struct plan *p, struct rng *r)
+{
+	p->service.rollback = recurring(p, r, 4, 10);
+	p->service.rollback.length_ns = failover_ns(&p->service) * PICK(r, 2, 3) / 2;
 }
 
 static void overlap_faults(struct plan *p, struct rng *r)
@@ -649,7 +677,10 @@ const struct plan_switch plan_switches[] = {
 	{ "grow", 20, SWITCH_SERVICE, add_late_nodes, BY(late_nodes),
 	  "the operator adds some nodes after the bootstrap" },
 	{ "onecopy", 20, SWITCH_SERVICE, allow_one_copy, BY(ops), "copies_min is 1" },
-	{ "confirmed", 20, SWITCH_SERVICE, confirm_reads, BY(ops), "confirmed reads" },
+	{ "virtual", 70, SWITCH_SERVICE, use_virtual_machines, BY(ops),
+	  "some or all nodes are virtual machines, and confirm their reads" },
+	{ "confirmed", 20, SWITCH_SERVICE, confirm_reads, BY(ops),
+	  "all nodes are, and their clocks may run at any rate" },
 	{ "idle", 15, SWITCH_SERVICE, slow_idle_heartbeats, BY(ops),
 	  "short heartbeat intervals, except while the cluster is idle" },
 	{ "shards", 30, 0, add_shards, BY(ops), "several shards, on one or two workers" },
@@ -706,6 +737,8 @@ const struct plan_switch plan_switches[] = {
 	{ "pause", 30, SWITCH_FAULT, pause_nodes, BY(pauses), "paused nodes" },
 	{ "clock", 30, SWITCH_FAULT, disturb_clocks, BY(clocks),
 	  "clock drift, which is unbounded with confirmed reads" },
+	{ "freeze", 60, SWITCH_FAULT | SWITCH_SERVICE, freeze_machines, BY(frozen_clients),
+	  "virtual nodes and clients pause, and their clocks stop" },
 	{ "ioerror", 15, SWITCH_FAULT, fail_writes, BY(disk_errors), "disk writes that fail" },
 	{ "slow", 20, SWITCH_FAULT | SWITCH_SERVICE, slow_nodes_down, BY(slow_nodes),
 	  "nodes with a slow disk or slow links" },
@@ -719,6 +752,8 @@ const struct plan_switch plan_switches[] = {
 	  "lost or misdirected writes and unreadable blocks" },
 	{ "olddisk", 20, SWITCH_FAULT | SWITCH_SERVICE, restore_old_disks, BY(old_copies),
 	  "a disk is restored from an older copy" },
+	{ "rollback", 20, SWITCH_FAULT | SWITCH_SERVICE, roll_back_in_partitions, BY(old_copies),
+	  "such a disk meets the minority of a partition" },
 	{ "overlap", 35, SWITCH_FAULT | SWITCH_SERVICE, overlap_faults,
 	  BY(overlaps.faults[OVERLAP_CRASH][WHILE_REJOINING]),
 	  "crashes and disk damage while other nodes recover" },

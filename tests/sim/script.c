@@ -145,6 +145,8 @@ static bool in_range(const struct script_event *e, const struct plan *p)
 	    ((e->kind == SCRIPT_cut || e->kind == SCRIPT_slow || e->kind == SCRIPT_clog) &&
 	     e->arg == 0))
 		return e->node < ports && e->other < ports;
+	if (e->kind == SCRIPT_freeze)
+		return e->node < ports;
 	if (e->kind == SCRIPT_replay)
 		return e->other < ports || e->other == 255;
 	if (e->kind == SCRIPT_command)

@@ -33,12 +33,14 @@
 	X(misdirect)  /* likewise; arg: where to */                                                \
 	X(rot)	      /* node; other: worker; arg: where */                                        \
 	X(clock)      /* node; n: rate, in ppm of true time; length */                             \
+	X(freeze)     /* node: a port; n: sim_freeze_loss; length; arg: until the wall is right */ \
 	X(exclude)    /* node; length: until it may come back */                                   \
 	X(demote)     /* node */                                                                   \
 	X(command)    /* node: asked; other: verb, more: of which node; n: value, flags */         \
 	X(slow_disk)  /* node; n: factor; length */                                                \
 	X(stall_disk) /* node; length */                                                           \
 	X(old_copy)   /* node; length: the disks of now are put back then; more: 1: reboot */      \
+	X(restore)    /* node: that copy is due now */                                             \
 	X(disk_loss)  /* node, which must be down */                                               \
 	X(bit_flip)   /* node; other: worker; n: in its n-th last write; arg: which bit */         \
 	X(lost_tail)  /* node, which must be down; other: worker; n: number of writes */           \

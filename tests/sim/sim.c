@@ -124,7 +124,7 @@ static void reset_node(struct sim_node *n)
 	n->up = false;
 	n->ready_ns = n->paused_ns = 0;
 	n->restart_ns = n->disk_error_ns = n->clock_end_ns = SIM_NEVER;
-	n->stale_ns = n->outage_ns = n->tear = n->clock_frozen_ns = 0;
+	n->stale_ns = n->outage_ns = n->tear = 0;
 	n->tried_incarnation = 0;
 	n->damaged = n->corrupt = n->lost_state = n->blank = false;
 	n->life = n->previous_life = n->lives = 0;
@@ -168,7 +168,7 @@ static void reset_disk_checks(struct sim *s)
 
 static void reset_counters(struct sim *s)
 {
-	s->copies = 0;
+	s->copies = s->frozen_nodes = s->frozen_clients = 0;
 	s->crashes = s->step_crashes = s->torn_writes = s->refused_starts = s->careless = 0;
 	s->op_count = s->ops_open = s->ops_unknown = s->ops_large = s->shown_count = 0;
 	s->ops_merged = 0;
@@ -209,6 +209,7 @@ static void reset(struct sim *s, uint64_t seed)
 	reset_counters(s);
 	s->violated = s->returned = s->abandoned = s->is_disaster = false;
 	s->level = LEVEL_A;
+	memset(s->freeze, 0, sizeof(s->freeze));
 	s->remedy = (struct sim_remedy) { 0 };
 	s->disasters = (struct sim_disasters) { 0 };
 	memset(&s->loss, 0, offsetof(struct sim_loss, lost));
@@ -285,7 +286,9 @@ static void deliver(struct sim *s)
 		what |= (uint64_t)load_u32(delivery.data + FRAME_HEADERS_BYTES + 4) << 32;
 	sim_event(s, what ^ (uint64_t)delivery.to << 16);
 	sim_trace_frame(s, &delivery);
-	if (delivery.to < s->plan.nodes)
+	if (sim_freeze_loses(s, &delivery))
+		sim_net_release(s->net, &delivery);
+	else if (delivery.to < s->plan.nodes)
 		sim_node_arrival(s, &delivery);
 	else if (s->loss.has_begun && !s->remedy.is_active)
 		sim_net_release(s->net, &delivery);
@@ -648,6 +651,8 @@ static void add_totals(const struct sim *s, struct sim_totals *t)
 	t->clogs += s->injected[SCRIPT_clog];
 	t->pauses += s->injected[SCRIPT_pause];
 	t->clocks += s->injected[SCRIPT_clock];
+	t->frozen_nodes += s->frozen_nodes;
+	t->frozen_clients += s->frozen_clients;
 	t->crashes += s->crashes;
 	t->step_crashes += s->step_crashes;
 	t->torn_writes += s->torn_writes;

@@ -27,6 +27,7 @@
 #include "tests/sim/sim_failover.h"
 #include "tests/sim/sim_fault.h"
 #include "tests/sim/sim_flood.h"
+#include "tests/sim/sim_freeze.h"
 #include "tests/sim/sim_image.h"
 #include "tests/sim/sim_lap.h"
 #include "tests/sim/sim_large.h"
@@ -43,6 +44,7 @@
 #include "tests/sim/sim_recovery.h"
 #include "tests/sim/sim_remedy.h"
 #include "tests/sim/sim_restart.h"
+#include "tests/sim/sim_rollback.h"
 #include "tests/sim/sim_service.h"
 #include "tests/sim/sim_space.h"
 #include "tests/sim/sim_stores.h"
@@ -73,7 +75,10 @@ struct sim_worker {
 	uint64_t short_ns, census_ns; /* sim_space.c: start of a shortage, and its last check */
 };
 
-/* A node's own clock: rate_ppm parts per million of the true one, since base_ns (true time). */
+/*
+ * A node's own clock: rate_ppm parts per million of the true one, since base_ns (true time). It
+ * stands still while base_ns is in the future.
+ */
 struct sim_clock {
 	const uint64_t *true_ns;
 	uint64_t base_ns, local_ns;
@@ -120,9 +125,9 @@ struct sim_node {
 	bool copy_reboot;
 	bool old, noticed;	/* it was, and the node is not whole yet; it knows */
 	uint8_t damaged_starts; /* with the damage, unnoticed */
-	uint64_t clock_end_ns, clock_frozen_ns; /* its clock runs right again; froze until then */
-	uint32_t rate_ppm;			/* of its clock when nothing is wrong with it */
-	uint64_t restart_ns;			/* when down: comes back then */
+	uint64_t clock_end_ns;	/* its clock runs right again */
+	uint32_t rate_ppm;	/* of its clock when nothing is wrong with it */
+	uint64_t restart_ns;	/* when down: comes back then */
 	uint64_t disk_error_ns; /* the failed disk is replaced (the process restarts) then */
 	uint32_t incarnation;
 	/* With the view service. */
@@ -278,6 +283,10 @@ struct sim {
 	uint32_t flaps;
 	uint64_t injected[SCRIPT_KIND_COUNT];
 	uint64_t copies, planted;
+	struct sim_freeze freeze[SIM_NODES_MAX + SIM_CLIENTS_MAX]; /* by port */
+	uint64_t frozen_nodes, frozen_clients;
+	bool clock_has_raced; /* a clock has run too fast, which shortens every timer and TTL */
+	struct sim_rollback rollback;
 	uint64_t crashes, step_crashes, torn_writes, refused_starts, careless;
 	struct sim_authority authority;
 	struct sim_service service;
@@ -409,6 +418,14 @@ struct entry *sim_node_entry(struct sim *s, uint8_t node, uint32_t key); /* NULL
 uint64_t sim_node_clock(struct sim *s, uint8_t node);
 bool sim_node_has_wall_clock(const struct sim *s); /* TTLs need one */
 void sim_node_clock_rate(struct sim *s, uint8_t node, uint32_t rate_ppm);
+void sim_node_stop_clocks(struct sim *s, uint8_t node, uint64_t until_ns);
+bool sim_node_runs(const struct sim *s, uint8_t node); /* up, started and not paused */
+
+/* A virtual machine confirms its reads. Only its clocks can stop. */
+static inline bool sim_node_is_virtual(const struct sim *s, uint8_t node)
+{
+	return s->plan.service.confirmed || (s->plan.service.virtual_nodes & sim_bit(node));
+}
 
 /*
  * What the view service would call: at all workers of the node. false: it is down or paused, or not
@@ -448,11 +465,11 @@ void sim_scan_turn(struct sim *s);
 void sim_scan_done(struct sim *s, const struct client_completion *done);
 
 /*
- * sim_copy.c: any: a node is not whole yet; untold: nor has anybody spoken against its copy.
+ * sim_copy.c: any: a node is not whole yet.
  * put_back: when due; may: the others can spare it.
  */
 bool sim_copy_any(const struct sim *s);
-bool sim_copy_untold(const struct sim *s);
+bool sim_copy_is_outdated(const struct sim *s, uint8_t node); /* and all peers can tell */
 void sim_copy_take(struct sim *s, const struct script_event *e);
 void sim_copy_put_back(struct sim *s, uint8_t node, bool may);
 void sim_copy_look(struct sim *s, uint8_t node); /* after each of its rounds */
@@ -485,7 +502,6 @@ void sim_view_turn(struct sim *s);
 void sim_view_order(struct sim *s, const struct script_event *e); /* exclude, demote */
 void sim_view_crashed(struct sim *s, uint8_t node);
 void sim_view_started(struct sim *s, uint8_t node);
-void sim_view_frozen(struct sim *s, uint8_t node, uint64_t length_ns);
 
 /* sim_verify.c */
 void sim_verify_start(struct sim *s);

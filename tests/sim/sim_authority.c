@@ -194,12 +194,6 @@ void sim_authority_started(struct sim *s, uint8_t node)
 	schedule(s);
 }
 
-void sim_authority_frozen(struct sim *s, uint8_t node, uint64_t length_ns)
-{
-	/* Beyond any bound on drift: the product has to notice that itself one day (docs). */
-	s->authority.node[node].lease_end_ns += length_ns;
-}
-
 /* others: up members without this node. */
 static uint32_t others(const struct sim *s, uint8_t node)
 {
@@ -300,7 +294,6 @@ static void renew(struct sim *s, uint8_t node)
 		a->renew_ns = s->now_ns + RETRY_NS;
 	a->lease_end_ns = s->now_ns + lease_ns + lease_ns * 2 * s->plan.drift_ppm / 1000000 + 1 +
 			  p->margin_ns;
-	a->lease_end_ns = max_u64(a->lease_end_ns, s->node[node].clock_frozen_ns + lease_ns * 2);
 }
 
 /* watch_shadow: true when it is to be a member now. */

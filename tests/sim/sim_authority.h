@@ -45,6 +45,5 @@ void sim_authority_turn(struct sim *s);
 void sim_authority_order(struct sim *s, const struct script_event *e);
 void sim_authority_crashed(struct sim *s, uint8_t node);
 void sim_authority_started(struct sim *s, uint8_t node);
-void sim_authority_frozen(struct sim *s, uint8_t node, uint64_t length_ns);
 
 #endif

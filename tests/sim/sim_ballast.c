@@ -268,7 +268,8 @@ static void submit(struct sim *s, uint32_t client, uint32_t index)
 	}
 	if (op.type == WIRE_DEL)
 		sim_acked_delete_sent(s, s->plan.keys + slot->key);
-	must(client_core_submit(s->client[client].core, &op, s->now_ns) == STATUS_OK);
+	must(client_core_submit(s->client[client].core, &op, sim_client_clock(s, client)) ==
+	     STATUS_OK);
 	slot->due_ns = SIM_NEVER;
 	slot->submitted_ns = s->now_ns;
 	s->ops_open++;

@@ -2,9 +2,9 @@
 /*
  * sim_copy.c: a node's machine is put back to an older copy of its disks (backup, snapshot). What
  * is left of what it had promised is what the others know, so they do: the copy is put back only
- * once all of them have heard of something that it lacks, and they are left alone, and reach each
- * other, until the node is whole again. The others are paused only after one of them has spoken
- * against the copy: with the one that knows silent, and another one just started, nobody could.
+ * once all of them have heard of something that it lacks, and they do not crash until the node is
+ * whole again. Every majority then includes a peer that can detect the copy, however the network is
+ * partitioned.
  */
 #include "replication/membership/membership_priv.h"
 #include "tests/sim/sim.h"
@@ -16,18 +16,6 @@ bool sim_copy_any(const struct sim *s)
 	for (uint8_t n = 0; n < s->plan.nodes; n++)
 		if (s->node[n].old)
 			return true;
-	return false;
-}
-
-bool sim_copy_untold(const struct sim *s)
-{
-	for (uint8_t n = 0; n < s->plan.nodes; n++) {
-		const struct membership *m = sim_node_service(s, n);
-
-		if (s->node[n].old && !s->node[n].noticed &&
-		    (!m || membership_self(m) != LIFE_REFUSED))
-			return true;
-	}
 	return false;
 }
 
@@ -50,10 +38,10 @@ void sim_copy_take(struct sim *s, const struct script_event *e)
 }
 
 /*
- * known: everybody else has heard of more than the copy holds, and can say so. One that had made up
+ * Everybody else has heard of more than the copy holds, and can say so. One that had made up
  * for a copy of its own, and died before its disk said so, is without a vote again.
  */
-static bool known(const struct sim *s, uint8_t node)
+bool sim_copy_is_outdated(const struct sim *s, uint8_t node)
 {
 	for (uint8_t n = 0; n < s->plan.nodes; n++) {
 		const struct membership *m = sim_node_service(s, n);
@@ -90,7 +78,7 @@ void sim_copy_put_back(struct sim *s, uint8_t node, bool may)
 		n->copy_ns = SIM_NEVER;
 		return;
 	}
-	if (!may || !n->up || !known(s, node)) {
+	if (!may || !n->up || !sim_copy_is_outdated(s, node)) {
 		n->copy_ns = s->now_ns + LATER_NS;
 		return;
 	}
@@ -106,7 +94,6 @@ void sim_copy_put_back(struct sim *s, uint8_t node, bool may)
 	/* The copy may contain damage that the disk has since overwritten. */
 	n->damaged = !sim_image_read(s, node)->readable;
 	n->old = !n->damaged;
-	sim_net_heal(s->net);
 	sim_net_prompt(s->net, n->old);
 	sim_watch_lied(s, node);
 	sim_raft_lied(s, node);

@@ -105,10 +105,11 @@ static uint64_t furthest_ms(const struct sim *s, uint32_t nodes)
 uint64_t sim_edits_wall_ms(const struct sim *s, uint8_t node)
 {
 	const struct wall *w = &s->edits->wall[node];
+	uint64_t ns = sim_freeze_wall_ns(s, node);
 
 	if (s->phase != PHASE_FAULTS) /* mended */
 		return furthest_ms(s, 2) + s->now_ns / MS;
-	return (s->now_ns / w->every_ns % 2 ? w->other_ms : w->ms) + s->now_ns / MS;
+	return (ns / w->every_ns % 2 ? w->other_ms : w->ms) + ns / MS;
 }
 
 void sim_edits_view(struct sim *s, const struct view *v)
@@ -279,7 +280,8 @@ static void submit(struct sim *s, uint32_t client, uint32_t index)
 		op.value_bytes = 0;
 	}
 	slot->op = k->count++;
-	must(client_core_submit(s->client[client].core, &op, s->now_ns) == STATUS_OK);
+	must(client_core_submit(s->client[client].core, &op, sim_client_clock(s, client)) ==
+	     STATUS_OK);
 	s->ops_open++;
 	sim_trace_detail(s, "c%u %s op %u type %u guard %u change %u timing %u ms %llu at n%u",
 			 client, name, slot->op, op.type, o->guard, o->change, o->timing,
@@ -407,21 +409,18 @@ void sim_edits_quiet(struct sim *s)
 	}
 }
 
-/* set_times: a date comes when enough clocks may show it. Wild clocks promise nothing. */
+/* set_times: a date comes when enough clocks may show it. Racing clocks promise nothing. */
 static void set_times(const struct sim *s, struct edits_key *k)
 {
 	uint64_t zero_ms = furthest_ms(s, s->edits->clocks_needed);
-	bool wild = s->plan.wild_clocks;
 
-	for (uint8_t n = 0; n < s->plan.nodes; n++)
-		wild |= s->node[n].clock_frozen_ns != 0;
 	for (uint32_t i = 0; i < k->count; i++) {
 		struct check_edit *o = &k->op[i];
 
 		/* Between two looks at it a wall clock goes by the steady one. */
 		if (o->timing == EDIT_AT)
 			o->earliest_ns = (k->ms[i] - min_u64(k->ms[i], zero_ms + 1)) * MS;
-		if (wild) {
+		if (s->clock_has_raced) {
 			o->earliest_ns = 0;
 			o->longest_ms = UINT32_MAX;
 		}

@@ -72,6 +72,9 @@ static const struct plan_fault *plan_of(const struct sim *s, enum sim_fault faul
 		[FAULT_OVERLAP] = &p->overlap.burst,
 		[FAULT_UNSAFE_RECOVERY] = &p->unsafe_recovery,
 		[FAULT_WORKER_CHANGE] = &p->worker_change,
+		[FAULT_NODE_FREEZE] = &p->node_freeze,
+		[FAULT_CLIENT_FREEZE] = &p->client_freeze,
+		[FAULT_ROLLBACK] = &p->service.rollback,
 	};
 
 	return faults[fault];
@@ -153,7 +156,8 @@ void sim_fault_start(struct sim *s)
 	memset(s->injected, 0, sizeof(s->injected));
 	s->flaps = 0;
 	s->disturbed_ns = 0;
-	s->at_risk = s->late_damage = false;
+	s->at_risk = s->late_damage = s->clock_has_raced = false;
+	s->rollback = (struct sim_rollback) { 0 };
 	s->burst = (struct sim_burst) { 0 };
 	set_clocks(s);
 	if (s->plan.ballast != 0 || s->plan.calm_founding)
@@ -230,22 +234,44 @@ static bool leaving(struct sim *s)
 }
 
 /*
- * may_damage: everybody else is well. With the view service the others must be able to decide that
- * the damaged one is replaced.
+ * All disks are intact. With the view service, the other nodes must also be able to decide that a
+ * damaged one is replaced.
  */
-static bool may_damage(struct sim *s)
+static bool are_disks_intact(struct sim *s)
 {
 	if (s->plan.service.on && leaving(s))
 		return false;
 	for (uint8_t n = 0; n < s->plan.nodes; n++) {
 		const struct sim_node *node = &s->node[n];
 
-		if ((sim_view_holds(s, n) && !sim_view_member(s, n)) || !node->up ||
-		    node->damaged || node->blank || node->corrupt || node->lost_state ||
-		    node->disk_error_ns != SIM_NEVER)
+		if (!node->up || node->damaged || node->blank || node->corrupt ||
+		    node->lost_state || node->disk_error_ns != SIM_NEVER)
 			return false;
 	}
 	return s->plan.nodes > 1;
+}
+
+static bool may_damage(struct sim *s)
+{
+	for (uint8_t n = 0; n < s->plan.nodes; n++)
+		if (sim_view_holds(s, n) && !sim_view_member(s, n))
+			return false;
+	return are_disks_intact(s);
+}
+
+/* A disk may be restored while nodes are excluded, provided that another member has all writes. */
+static bool may_restore(struct sim *s, uint8_t node)
+{
+	for (uint8_t n = 0; n < s->plan.nodes; n++)
+		if (n != node && sim_view_member(s, n))
+			return are_disks_intact(s);
+	return false;
+}
+
+static void inject_restore(struct sim *s, uint8_t node)
+{
+	if (s->node[node].copy_ns != SIM_NEVER)
+		sim_copy_put_back(s, node, may_restore(s, node));
 }
 
 static void inject_crash(struct sim *s, const struct script_event *e)
@@ -334,14 +360,12 @@ static void inject_disk(struct sim *s, const struct script_event *e)
 static void inject_clock(struct sim *s, const struct script_event *e)
 {
 	struct sim_node *n = &s->node[e->node];
+	bool is_slow = e->n < 1000000 - s->plan.drift_ppm;
 
-	if (n->clock_end_ns != SIM_NEVER)
+	if (n->clock_end_ns != SIM_NEVER || (is_slow && !sim_node_is_virtual(s, e->node)))
 		return;
 	n->clock_end_ns = s->now_ns + e->length_ns;
-	if (e->n == 0) {
-		n->clock_frozen_ns = n->clock_end_ns;
-		sim_view_frozen(s, e->node, e->length_ns);
-	}
+	s->clock_has_raced |= e->n > 1000000 + s->plan.drift_ppm;
 	sim_node_clock_rate(s, e->node, e->n);
 }
 
@@ -384,10 +408,6 @@ static void inject(struct sim *s, const struct script_event *e)
 		  (unsigned long long)e->length_ns, (unsigned long long)e->arg);
 	s->injected[e->kind]++;
 	note_effects(s, e);
-	if ((e->kind == SCRIPT_cut || e->kind == SCRIPT_clog) && sim_copy_any(s))
-		return; /* who knows what it lacks must be heard */
-	if (e->kind == SCRIPT_pause && sim_copy_untold(s))
-		return;
 	if (e->kind == SCRIPT_crash || e->kind == SCRIPT_crash_step)
 		inject_crash(s, e);
 	else if (e->kind == SCRIPT_cut || e->kind == SCRIPT_slow || e->kind == SCRIPT_clog)
@@ -396,12 +416,16 @@ static void inject(struct sim *s, const struct script_event *e)
 		sim_net_replay(s->net, e->n, e->other, (uint32_t)e->arg);
 	else if (e->kind == SCRIPT_pause)
 		sim_node_pause(s, e->node, s->now_ns + e->length_ns, e->more == 1);
+	else if (e->kind == SCRIPT_freeze)
+		sim_freeze_inject(s, e);
 	else if (e->kind == SCRIPT_clock)
 		inject_clock(s, e);
 	else if (e->kind == SCRIPT_exclude || e->kind == SCRIPT_demote || e->kind == SCRIPT_command)
 		sim_view_order(s, e);
 	else if (e->kind == SCRIPT_old_copy)
 		sim_copy_take(s, e);
+	else if (e->kind == SCRIPT_restore)
+		inject_restore(s, e->node);
 	else if (e->kind == SCRIPT_slow_disk)
 		inject_slow_disk(s, e);
 	else if (e->kind == SCRIPT_stall_disk)
@@ -643,15 +667,12 @@ static void draw_node(struct sim *s, enum sim_fault fault)
 	if (fault == FAULT_PAUSE) {
 		e.more = rng_chance(&s->fault_rng, s->plan.stale_ppm);
 	} else if (fault == FAULT_CLOCK) {
-		/* Frozen, or another rate within the bound. */
 		e.kind = SCRIPT_clock;
 		e.n = (uint32_t)rng_range(&s->fault_rng, 1000000 - s->plan.drift_ppm,
 					  1000000 + s->plan.drift_ppm);
 		if (s->plan.wild_clocks)
 			e.n = wild_rates[rng_below(&s->fault_rng, ARRAY_LEN(wild_rates))];
-		/* One that stands still goes unnoticed so far: not where leases are the nodes'. */
-		if (rng_chance(&s->fault_rng, 500000) && !s->plan.service.on)
-			e.n = 0;
+		rng_next(&s->fault_rng); /* keeps the seeds of the regression tests as they were */
 	} else {
 		e.kind = fault == FAULT_EXCLUDE ? SCRIPT_exclude : SCRIPT_demote;
 	}
@@ -791,6 +812,12 @@ static uint64_t draw(struct sim *s, enum sim_fault fault)
 	case FAULT_WORKER_CHANGE:
 		draw_offline(s, fault);
 		break;
+	case FAULT_NODE_FREEZE:
+		return sim_freeze_draw_node(s, victim(s));
+	case FAULT_CLIENT_FREEZE:
+		return sim_freeze_draw_client(s);
+	case FAULT_ROLLBACK:
+		return sim_rollback_draw(s);
 	case FAULT_COUNT:
 		break;
 	}
@@ -851,7 +878,7 @@ void sim_fault_turn(struct sim *s)
 		if (s->node[n].clock_end_ns <= s->now_ns)
 			mend_clock(s, n);
 		if (s->node[n].copy_ns <= s->now_ns)
-			sim_copy_put_back(s, n, may_damage(s));
+			sim_copy_put_back(s, n, may_restore(s, n));
 		if (!s->node[n].up && s->node[n].restart_ns <= s->now_ns)
 			sim_node_start(s, n);
 		else if (s->node[n].up && s->node[n].disk_error_ns <= s->now_ns)
@@ -912,6 +939,8 @@ void sim_fault_stop(struct sim *s)
 	s->change_ns = s->fill_end_ns = SIM_NEVER;
 	sim_fault_heal(s);
 	sim_trace(s, "faults stop");
+	for (uint32_t c = 0; c < s->plan.clients; c++)
+		sim_freeze_thaw(s, s->client[c].port);
 	for (uint8_t n = 0; n < s->plan.nodes && !s->violated; n++) {
 		if (s->node[n].clock_end_ns != SIM_NEVER)
 			mend_clock(s, n);

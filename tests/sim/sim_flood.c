@@ -99,10 +99,11 @@ static void start_single(struct sim *s, uint32_t client, const struct call *call
 	op.type = call->kind == KIND_GET ? WIRE_GET : WIRE_INCR;
 	op.key_bytes = (uint32_t)name_of(call->counter, 'a', name).bytes;
 	op.key = (const uint8_t *)name;
-	must(client_core_submit(s->client[client].core, &op, s->now_ns) == STATUS_OK);
+	must(client_core_submit(s->client[client].core, &op, sim_client_clock(s, client)) ==
+	     STATUS_OK);
 }
 
-static void start_txn(struct sim *s, struct txn_client *txns, struct call *call,
+static void start_txn(struct sim *s, uint32_t client, struct txn_client *txns, struct call *call,
 		      struct client_op op)
 {
 	char names[2][NAME_BYTES];
@@ -118,7 +119,7 @@ static void start_txn(struct sim *s, struct txn_client *txns, struct call *call,
 	must(txn != NULL);
 	if (call->kind == KIND_GUARDED)
 		txn->code = NULL;
-	must(txn_start(txns, txn, op.tag, op.server, s->now_ns) == STATUS_OK);
+	must(txn_start(txns, txn, op.tag, op.server, sim_client_clock(s, client)) == STATUS_OK);
 }
 
 /* A burst has calls of one kind or of all, on one counter or on all. */
@@ -152,7 +153,7 @@ static void start_burst(struct sim *s, uint32_t client, struct txn_client *txns)
 		if (call->kind <= KIND_INCR)
 			start_single(s, client, call, op);
 		else
-			start_txn(s, txns, call, op);
+			start_txn(s, client, txns, call, op);
 	}
 	flooder->open = s->plan.flood_ops;
 	s->ops_open += flooder->open;

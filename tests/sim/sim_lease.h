@@ -41,6 +41,8 @@ void sim_lease_start(struct sim *s, struct txn_client *const *txns);
 /* Returns the board for a worker's configuration, or NULL. */
 struct lease_board *sim_lease_board(const struct sim *s);
 
+bool sim_lease_is_host(const struct sim *s, uint32_t client);
+
 /* Returns the end of the client's pause, or 0. Until then, the client must not run. */
 uint64_t sim_lease_pause_ns(const struct sim *s, uint32_t client);
 

@@ -35,7 +35,7 @@ static void note_end(struct lease_tenant *t, const char *what)
 {
 	struct sim *s = t->sim;
 
-	if (s->now_ns < t->until_ns && !t->is_revoked && !s->plan.wild_clocks)
+	if (s->now_ns < t->until_ns && !t->is_revoked && !s->clock_has_raced)
 		sim_violation(s, "L-EARLY: %s of lease %llx is gone %llu ns early", what,
 			      (unsigned long long)t->id,
 			      (unsigned long long)(t->until_ns - s->now_ns));

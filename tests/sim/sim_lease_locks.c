@@ -41,7 +41,7 @@ static void check_holder(struct sim_lease *l, const struct lease_contender *c, u
 	note_token(l, c->name, c->request, token);
 	if (token == name->token)
 		sim_violation(l->sim, "K-TOKEN: token %llu is reused", (unsigned long long)token);
-	if (l->sim->plan.wild_clocks)
+	if (l->sim->clock_has_raced)
 		return;
 	if (holders > 1)
 		sim_violation(l->sim, "K-EXCLUDE: lock %u has %u holders", c->name, holders);

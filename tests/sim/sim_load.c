@@ -175,7 +175,7 @@ static void submit(struct sim *s, uint32_t index)
 		sim_acked_delete_sent(s, (uint32_t)o->key);
 	o->start_ns = s->now_ns;
 	more->floor = s->key[o->key].acked;
-	must(client_core_submit(c->core, &op, s->now_ns) == STATUS_OK);
+	must(client_core_submit(c->core, &op, sim_client_clock(s, more->client)) == STATUS_OK);
 	c->slot_ns[more->slot] = SIM_NEVER;
 	s->ops_open++;
 	sim_trace_detail(s, "c%u op %u kind %u key %u at n%u", more->client, index, o->kind,
@@ -268,6 +268,18 @@ static void keep_apart(const struct sim *s, struct script_event *e)
 	e->arg = 1;
 }
 
+/* Half of the requests just before a frozen node resumes become reads at that node. */
+static void aim_at_resuming_node(struct sim *s, struct script_event *e)
+{
+	uint32_t node = sim_freeze_resuming_node(s);
+
+	if (node == SIM_NONE || rng_chance(&s->load_rng, 500000))
+		return;
+	e->more = CHECK_GET;
+	e->length_ns = (e->length_ns & ~(0xffull | OP_ANY)) | node;
+	e->arg = 0;
+}
+
 /* names_version: half of the deletes do; drawn apart, so that the rest of the load stays. */
 static bool names_version(const struct sim *s)
 {
@@ -306,6 +318,7 @@ static void submit_drawn(struct sim *s, uint32_t client, uint32_t slot)
 		e.length_ns |= (1 + rng_exponential(r, s->plan.hasty_ns)) << OP_TIMEOUT;
 	if (s->failover)
 		keep_apart(s, &e);
+	aim_at_resuming_node(s, &e);
 	if (s->record)
 		script_add(s->record, &e);
 	submit_event(s, &e);
@@ -442,13 +455,14 @@ void sim_load_send(struct sim *s, struct sim_client *c)
 	/* Some clients use no bundles, like those of release 0.2.0. */
 	bool bundles = s->plan.worker.bundle_mtu != 0 && (c - s->client) % 4 != 3;
 	uint32_t max = bundles ? ARRAY_LEN(d) : 1, count;
+	uint64_t now_ns = sim_client_clock(s, (uint32_t)(c - s->client));
 
 	c->bundler.offload =
 		bundles && netdev_link(sim_net_queue(s->net, c->port, 0)).offload ? UINT16_MAX : 0;
 	for (uint32_t i = 0; i < max; i++)
 		d[i].payload = payload[i];
 	do {
-		count = client_bundler_output(&c->bundler, c->core, d, max, s->now_ns);
+		count = client_bundler_output(&c->bundler, c->core, d, max, now_ns);
 		for (uint32_t i = 0; i < count; i++)
 			send_datagram(s, c, &d[i]);
 	} while (count == max || client_bundler_has_control(&c->bundler));
@@ -586,24 +600,40 @@ static void on_completion(struct sim *s, const struct client_completion *done)
 	}
 }
 
-void sim_load_turn(struct sim *s, uint32_t client)
+static void receive(struct sim *s, uint32_t client, uint8_t *data, uint32_t bytes)
 {
 	struct sim_client *c = &s->client[client];
-	struct client_completion done;
-	uint64_t due_ns;
+	uint64_t now_ns = sim_client_clock(s, client);
+	struct frame_info info;
 
-	if (s->is_disaster) {
-		sim_asker_turn(s, client);
-		return;
+	if (!sim_lease_is_deaf(s, client) &&
+	    frame_parse(data, bytes, &c->addr, &info) == FRAME_UDP &&
+	    (info.source.ip & 0xffu) - 1u < s->plan.nodes && info.target.port == c->addr.port) {
+		uint16_t shard = (uint16_t)(info.source.port - s->plan.worker.port_base);
+		struct client_datagram d = { info.payload, info.payload_bytes, shard,
+					     (uint8_t)((info.source.ip & 0xffu) - 1u) };
+
+		client_bundler_count(&c->bundler, c->core, &d, now_ns);
+		client_bundler_input(&c->bundler, c->core, d.server, d.payload, d.bytes, now_ns);
 	}
-	c->due_ns = sim_lease_pause_ns(s, client);
-	if (c->due_ns != 0)
-		return;
-	sim_recovery_follow(s, client);
-	if (client_core_deadline_ns(c->core) <= s->now_ns) {
-		client_core_tick(c->core, s->now_ns);
-		s->events++;
+}
+
+/* Receive the frames that were queued while the client was frozen. */
+static void receive_queued(struct sim *s, uint32_t client)
+{
+	struct netdev *dev = sim_net_queue(s->net, s->client[client].port, 0);
+	struct netdev_buf buf;
+
+	while (netdev_receive(dev, &buf, 1) != 0) {
+		receive(s, client, buf.data, buf.bytes);
+		netdev_free(dev, &buf, 1);
 	}
+}
+
+static void complete_all(struct sim *s, struct sim_client *c)
+{
+	struct client_completion done;
+
 	while (client_core_complete(c->core, &done)) {
 		if (done.tag == SIM_SCAN_TAG)
 			sim_scan_done(s, &done);
@@ -622,6 +652,28 @@ void sim_load_turn(struct sim *s, uint32_t client)
 		else
 			on_completion(s, &done);
 	}
+}
+
+void sim_load_turn(struct sim *s, uint32_t client)
+{
+	struct sim_client *c = &s->client[client];
+	uint64_t now_ns = sim_client_clock(s, client), due_ns;
+
+	if (s->is_disaster) {
+		sim_asker_turn(s, client);
+		return;
+	}
+	c->due_ns = sim_freeze_is_frozen(s, c->port) ? s->freeze[c->port].end_ns
+						     : sim_lease_pause_ns(s, client);
+	if (c->due_ns != 0)
+		return;
+	receive_queued(s, client);
+	sim_recovery_follow(s, client);
+	if (client_core_deadline_ns(c->core) <= now_ns) {
+		client_core_tick(c->core, now_ns);
+		s->events++;
+	}
+	complete_all(s, c);
 	submit_due(s, client);
 	sim_ballast_turn(s, client);
 	sim_edits_turn(s, client);
@@ -635,7 +687,8 @@ void sim_load_turn(struct sim *s, uint32_t client)
 	if (client == 0)
 		due_ns = min_u64(due_ns, sim_probe_turn(s));
 	sim_load_send(s, c);
-	due_ns = min_u64(due_ns, sim_logs_core_deadline_ns(s, client));
+	due_ns = min_u64(due_ns,
+			 sim_client_true_ns(s, client, sim_logs_core_deadline_ns(s, client)));
 	due_ns = min_u64(due_ns, sim_ballast_due_ns(s, client));
 	due_ns = min_u64(due_ns, sim_edits_due_ns(s, client));
 	if (client == 0)
@@ -649,19 +702,12 @@ void sim_load_turn(struct sim *s, uint32_t client)
 void sim_load_arrival(struct sim *s, const struct sim_delivery *delivery)
 {
 	uint32_t client = (uint32_t)(delivery->to - s->plan.nodes);
-	struct sim_client *c = &s->client[client];
-	struct frame_info info;
 
-	if (!sim_lease_is_deaf(s, client) &&
-	    frame_parse(delivery->data, delivery->bytes, &c->addr, &info) == FRAME_UDP &&
-	    (info.source.ip & 0xffu) - 1u < s->plan.nodes && info.target.port == c->addr.port) {
-		uint16_t shard = (uint16_t)(info.source.port - s->plan.worker.port_base);
-		struct client_datagram d = { info.payload, info.payload_bytes, shard,
-					     (uint8_t)((info.source.ip & 0xffu) - 1u) };
-
-		client_bundler_count(&c->bundler, c->core, &d, s->now_ns);
-		client_bundler_input(&c->bundler, c->core, d.server, d.payload, d.bytes, s->now_ns);
+	if (sim_freeze_is_frozen(s, delivery->to)) {
+		sim_net_push(s->net, delivery);
+		return;
 	}
+	receive(s, client, delivery->data, delivery->bytes);
 	sim_net_release(s->net, delivery);
 	sim_load_turn(s, client);
 }

@@ -26,6 +26,8 @@ void sim_logs_destroy(struct sim_logs *l);
 /* Call it when the clients exist. */
 void sim_logs_reset(struct sim *s);
 
+bool sim_logs_is_actor(const struct sim *s, uint32_t client);
+
 /* Runs the client's share of the workload. Returns the time of its next turn. */
 uint64_t sim_logs_turn(struct sim *s, uint32_t client);
 

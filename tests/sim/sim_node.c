@@ -36,7 +36,9 @@ __extension__ typedef unsigned __int128 u128;
 
 static uint64_t clock_at(const struct sim_clock *c, uint64_t true_ns)
 {
-	return c->local_ns + (uint64_t)((u128)(true_ns - c->base_ns) * c->rate_ppm / RATE_TRUE);
+	uint64_t running_ns = true_ns - min_u64(true_ns, c->base_ns);
+
+	return c->local_ns + (uint64_t)((u128)running_ns * c->rate_ppm / RATE_TRUE);
 }
 
 /* clock_reaches: the true time at which the clock shows local_ns; SIM_NEVER as things stand. */
@@ -56,7 +58,7 @@ static uint64_t clock_reaches(const struct sim_clock *c, uint64_t local_ns)
 static void set_rate(struct sim_clock *c, uint64_t true_ns, uint32_t rate_ppm)
 {
 	c->local_ns = clock_at(c, true_ns);
-	c->base_ns = true_ns;
+	c->base_ns = max_u64(c->base_ns, true_ns);
 	c->rate_ppm = rate_ppm;
 }
 
@@ -115,12 +117,22 @@ bool sim_node_has_wall_clock(const struct sim *s)
 	const struct plan *p = &s->plan;
 
 	return p->edits_ms != 0 || p->txn_think_ns != 0 || p->unsafe_recovery.every_ns != 0 ||
-	       p->worker_change.every_ns != 0 || p->logs;
+	       p->worker_change.every_ns != 0 || p->logs || p->client_freeze.every_ns != 0;
 }
 
 uint64_t sim_node_clock(struct sim *s, uint8_t node)
 {
 	return clock_at(clock_of(&s->node[node]), s->now_ns);
+}
+
+void sim_node_stop_clocks(struct sim *s, uint8_t node, uint64_t until_ns)
+{
+	struct sim_node *n = &s->node[node];
+
+	slew(&n->slewed);
+	n->slewed.clock.local_ns = clock_at(&n->slewed.clock, s->now_ns);
+	n->clock.local_ns = clock_at(&n->clock, s->now_ns);
+	n->clock.base_ns = n->slewed.clock.base_ns = until_ns;
 }
 
 /* ---- start ----------------------------------------------------------------------------------- */
@@ -147,7 +159,7 @@ static void service_config(const struct sim *s, uint8_t node, struct worker_conf
 
 	c->service = true;
 	c->control = n->control;
-	c->confirm = p->confirmed ? (struct confirm_board *)&n->confirm : NULL;
+	c->confirm = sim_node_is_virtual(s, node) ? (struct confirm_board *)&n->confirm : NULL;
 	c->first = n->joining ? NULL : n->first ? n->first : &s->service.first;
 	for (uint8_t i = 0; i < s->plan.nodes; i++)
 		if (i != n->number && (n->joining || i >= p->founders) &&
@@ -599,6 +611,7 @@ void sim_node_crash(struct sim *s, uint8_t node)
 	if (s->plan.service.on && !s->is_disaster)
 		sim_verify_resets(s, node);
 	sim_trust_on_crash(s, node);
+	sim_freeze_thaw(s, node);
 	n->up = false;
 	for (uint16_t i = 0; i < sim_workers(s, node); i++) {
 		sim_disk_advance(n->worker[i].disk, s->now_ns);
@@ -672,6 +685,7 @@ void sim_node_calm(struct sim *s, uint8_t node)
 {
 	struct sim_node *n = &s->node[node];
 
+	sim_freeze_thaw(s, node);
 	n->paused_ns = n->stale_ns = 0;
 	n->has_bad_spill = false;
 	sim_net_arm(s->net, n->port, 0, NULL, NULL);
@@ -810,8 +824,10 @@ void sim_node_poll(struct sim *s, uint8_t node, uint16_t worker)
 
 /* ---- what the view service calls ------------------------------------------------------------- */
 
-static bool listens(const struct sim *s, const struct sim_node *n)
+bool sim_node_runs(const struct sim *s, uint8_t node)
 {
+	const struct sim_node *n = &s->node[node];
+
 	return n->up && n->ready_ns <= s->now_ns && n->paused_ns <= s->now_ns;
 }
 
@@ -821,7 +837,7 @@ bool sim_node_install(struct sim *s, uint8_t node, const struct view *view)
 	struct view current = *view;
 	bool all = true;
 
-	if (!listens(s, n))
+	if (!sim_node_runs(s, node))
 		return false;
 	current.version = RELEASE_CURRENT;
 	n->stale_ns = 0;
@@ -842,7 +858,7 @@ bool sim_node_lease(struct sim *s, uint8_t node, uint32_t epoch, uint64_t lease_
 	struct sim_node *n = &s->node[node];
 	bool all = true;
 
-	if (!listens(s, n))
+	if (!sim_node_runs(s, node))
 		return false;
 	n->stale_ns = 0;
 	for (uint16_t i = 0; i < sim_workers(s, node); i++) {

@@ -290,7 +290,8 @@ void sim_recovery_follow(struct sim *s, uint32_t client)
 		next[i] = core->shards[i].id_next;
 		spare_next[i] = core->shards[i].spare_next;
 	}
-	client_core_reset_identity(core, rng_mix(s->now_ns + client), false, s->now_ns);
+	client_core_reset_identity(core, rng_mix(s->now_ns + client), false,
+				   sim_client_clock(s, client));
 	/* The checks identify a request by its client and ID, so the IDs must not repeat. */
 	for (uint32_t i = 0; i < s->plan.shards; i++) {
 		core->shards[i].id_next = core->shards[i].id_low = next[i];

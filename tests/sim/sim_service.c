@@ -274,7 +274,7 @@ static void see_evictions(struct sim *s, const struct membership_state *state)
 	const struct plan_service *p = &s->plan.service;
 	uint64_t least_ns = p->holddown_ns - p->holddown_ns * 2 * s->plan.drift_ppm / 1000000;
 
-	if (s->plan.wild_clocks)
+	if (s->clock_has_raced)
 		least_ns = 0;
 
 	for (uint8_t i = 0; i < s->plan.nodes; i++) {

@@ -17,7 +17,7 @@
 	X(refused_starts) X(careless) X(exclusions) X(demotions) X(recoveries) X(evictions)        \
 	X(commands) X(slow_nodes) X(replacements) X(new_witnesses) X(down_notices) X(goodbyes)     \
 	X(moves) X(abandoned) X(old_copies) X(attacks) X(key_changes) X(queued) X(tail_dropped)    \
-	X(disk_stalls)
+	X(disk_stalls) X(frozen_nodes) X(frozen_clients)
 /* clang-format on */
 
 /* Every member, also of the nested structures, is a 64-bit counter. */

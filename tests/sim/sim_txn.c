@@ -149,6 +149,7 @@ static void start_slot(struct sim *s, uint32_t client, uint32_t slot)
 	route.server = (uint8_t)rng_below(&t->rng, s->plan.nodes);
 	if (!sim_view_holds(s, route.server))
 		route.server = (uint8_t)((route.server + 1) % s->plan.nodes);
+	route.clock_lag_ns = s->now_ns - sim_client_clock(s, client);
 	route.timeout_ns = 3 * s->plan.timeout_ns;
 	if (t->load.options.mostly_code && rng_chance(&t->rng, 700000))
 		route.timeout_ns = s->plan.timeout_ns; /* so that an outage blocks fewer slots */
@@ -173,7 +174,7 @@ uint64_t sim_txn_turn(struct sim *s, uint32_t client)
 		if (t->due_ns[i] <= s->now_ns)
 			start_slot(s, client, i);
 	due_ns = sim_flood_turn(s, client, t->client[client]);
-	txn_client_poll(t->client[client], s->now_ns);
+	txn_client_poll(t->client[client], sim_client_clock(s, client));
 	txn_client_check(t->client[client]);
 	if (client == 0 && s->plan.watches)
 		due_ns = min_u64(due_ns, sim_feed_turn(s, &t->feed));
@@ -201,7 +202,7 @@ void sim_txn_report(void *context, const struct abandoned_lock *lock)
 	client =
 		sim_adversary_local_client(s, client); /* the resolver's credential in production */
 	sim_trace_detail(s, "n%u reports a lock of %llx", node, (unsigned long long)lock->holder);
-	txn_resolve(s->txn->client[client], lock, node, s->now_ns);
+	txn_resolve(s->txn->client[client], lock, node, sim_client_clock(s, client));
 	s->client[client].due_ns = s->now_ns;
 }
 

@@ -62,9 +62,9 @@ static bool serves(struct sim *s, uint8_t node, uint16_t shard)
 
 	if (!sim_node_holds(s, node) || !(replica_view(r)->members >> node & 1))
 		return false;
-	/* Where no clock can be trusted: who is still a member, whatever it knows. */
-	return s->plan.wild_clocks ? sim_view_member(s, node)
-				   : sim_node_clock(s, node) < replica_lease_end_ns(r);
+	/* A virtual machine needs no lease, but a majority's confirmation that it is a member. */
+	return sim_node_is_virtual(s, node) ? sim_view_member(s, node)
+					    : sim_node_clock(s, node) < replica_lease_end_ns(r);
 }
 
 /*
@@ -76,7 +76,7 @@ static void verify_lease(struct sim *s, uint16_t shard)
 	for (uint8_t a = 0; a < s->plan.nodes; a++) {
 		const struct view *mine;
 
-		if (s->plan.wild_clocks || !serves(s, a, shard))
+		if (sim_node_is_virtual(s, a) || !serves(s, a, shard))
 			continue;
 		mine = replica_view(sim_node_replica(s, a, shard));
 		for (uint8_t b = 0; b < s->plan.nodes; b++) {

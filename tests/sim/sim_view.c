@@ -97,8 +97,3 @@ void sim_view_started(struct sim *s, uint8_t node)
 	else
 		sim_authority_started(s, node);
 }
-
-void sim_view_frozen(struct sim *s, uint8_t node, uint64_t length_ns)
-{
-	sim_authority_frozen(s, node, length_ns);
-}

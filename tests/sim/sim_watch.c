@@ -46,6 +46,7 @@ struct request {
 	uint32_t evicted[NODES_MAX]; /* incarnation that said EVICTED */
 	uint32_t lives[NODES_MAX];   /* sim_renew_note */
 	uint64_t first_ns;
+	struct op_ts floor; /* the key's newest acknowledged version when it was first sent */
 };
 
 /* Whose session it is. The low bits of its number are its place. */
@@ -426,6 +427,7 @@ static void request_frame(struct sim *s, uint32_t client, const struct wire_head
 					.type = (uint8_t)m->type,
 					.key = (uint8_t)key };
 		q->first_ns = sim_first_attempt_ns(s, client, h->shard, m->id);
+		q->floor = s->key[key % SIM_KEYS_MAX].acked;
 		sim_renew_note(s, q->lives);
 		s->watch->used[s->watch->requests] = q;
 		must(++s->watch->requests < REQUEST_SLOTS / 8 * 7);
@@ -482,14 +484,24 @@ static bool is_definite(enum status status)
 	       status == STATUS_NOT_A_NUMBER || status == STATUS_OVERFLOW;
 }
 
-/* on_read: H-READ-VALID: a read leaves while the lease holds (its value is judged by S-LIN). */
+/*
+ * H-READ-VALID: no response is older than what was acknowledged before the request was sent, even
+ * if the client no longer waits for it. A physical Hermes node responds only while it has a lease.
+ */
 static void on_read(struct sim *s, uint8_t node, const struct request *q,
 		    const struct wire_message *m)
 {
 	const struct replica *r = sim_node_replica(s, node, q->shard);
 
-	if ((m->status != STATUS_OK && m->status != STATUS_NOT_FOUND) || sim_is_raft(s) ||
-	    s->plan.service.confirmed)
+	if (m->status != STATUS_OK && m->status != STATUS_NOT_FOUND)
+		return;
+	if (q->type == WIRE_GET && m->ts.writer != 0 && op_ts_compare(m->ts, q->floor) < 0)
+		sim_violation(s,
+			      "H-READ-VALID: node %u returns version %llu of key %u, but %llu was "
+			      "acknowledged before the request was sent",
+			      node, (unsigned long long)m->ts.version, q->key,
+			      (unsigned long long)q->floor.version);
+	if (sim_is_raft(s) || sim_node_is_virtual(s, node))
 		return;
 	if (sim_node_clock(s, node) >= replica_lease_end_ns(r) ||
 	    !(replica_view(r)->members >> node & 1))
@@ -532,7 +544,7 @@ static bool was_replicated(struct sim *s, uint8_t node, const struct request *q,
  */
 static bool is_late(const struct sim *s, uint8_t node)
 {
-	return s->plan.service.confirmed && !sim_is_raft(s) && !sim_view_member(s, node);
+	return sim_node_is_virtual(s, node) && !sim_is_raft(s) && !sim_view_member(s, node);
 }
 
 /* on_update_answer: S-CACHE: one request, one answer; OK is the same wherever it is asked for. */

@@ -215,7 +215,7 @@ static void start_txn(struct txn_load_slot *s, const struct txn_load_route *rout
 	if (s->load->options.code && !snapshot && rng_chance(r, mostly_code ? 900000 : 500000))
 		draw_code(s);
 	must(txn_start(route->txns, &s->txn, (uint64_t)(s - s->load->slot), route->server,
-		       s->start_ns) == STATUS_OK);
+		       s->start_ns - route->clock_lag_ns) == STATUS_OK);
 }
 
 void txn_load_end_txn(struct txn_load *l, uint32_t slot)
@@ -294,7 +294,7 @@ static void start_single(struct txn_load_slot *s, const struct txn_load_route *r
 		op.value = w.value;
 		op.value_bytes = w.value_bytes;
 	}
-	must(client_core_submit(route->core, &op, s->start_ns) == STATUS_OK);
+	must(client_core_submit(route->core, &op, s->start_ns - route->clock_lag_ns) == STATUS_OK);
 }
 
 void txn_load_end_single(struct txn_load *l, const struct client_completion *done)

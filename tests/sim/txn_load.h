@@ -75,6 +75,7 @@ struct txn_load_route {
 	struct txn_client *txns;
 	uint8_t server;
 	uint64_t timeout_ns;
+	uint64_t clock_lag_ns; /* the client's clock is this far behind the history's */
 };
 
 /* Starts an operation in an idle slot. Returns false when all groups are used up. */

@@ -479,8 +479,8 @@ static void run_history(uint64_t seed)
 	txn_load_init(&load, &(struct txn_load_options) { 0 }, seed, &rig->now_ns);
 	while (more) {
 		for (uint32_t i = 0; i < TXN_LOAD_SLOTS && more; i++) {
-			struct txn_load_route route = { rig->core[i % TXN_RIG_CLIENTS],
-							rig->txns[i % TXN_RIG_CLIENTS], 0, 0 };
+			struct txn_load_route route = { .core = rig->core[i % TXN_RIG_CLIENTS],
+							.txns = rig->txns[i % TXN_RIG_CLIENTS] };
 
 			if (busy[i] || !rng_chance(&rig->rng, 100000))
 				continue;
