@@ -279,7 +279,8 @@ static const struct ctl_command commands[] = {
 	{"health", "", "Report cluster health through the exit code",
 	 "Exits with 0 if the cluster is healthy, 8 if it is serving but needs attention\n"
 	 "(WARNINGS or DEGRADED), 1 if it is unavailable, read-only or inconsistent, and 6\n"
-	 "if no cairnd responds. Causes and suggested fixes are printed to standard error.",
+	 "if no cairnd responds. Causes, suggested fixes and each node's read mode are\n"
+	 "printed to standard error.",
 	 options_health, status_health, 0, 0, CTL_LOOKS},
 	{"latency", "", "Show write latency by stage and identify the bottleneck",
 	 "Prints the median and 99th percentile of each stage on each node. A legend below\n"

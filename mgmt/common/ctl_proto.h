@@ -213,6 +213,7 @@
  * bool, "device", "disk": "io_uring"|"pwritev2", "direct": bool, "file_system", "next_start_ms",
  * "version"} pid: 0: it does not run; disk: how the logs are written, "" while it does not run;
  *              direct: past the page cache; next_start_ms: null: none is planned
+ * "read_mode"  {"mode": "lease"|"confirmed", "reason", "text"}; null at a witness
  * "daemon"     {"pid", "version", "uptime_ms"}
  * "peers"      other nodes of the cluster: {"count", "linked"}; linked: heard lately
  * "shards"     {"count"}
@@ -236,6 +237,7 @@
 #define CTL_FIELD_REASONS   "reasons"
 #define CTL_FIELD_NODE	    "node"
 #define CTL_FIELD_CLUSTER   "cluster"
+#define CTL_FIELD_READ_MODE "read_mode"
 #define CTL_FIELD_DATAPLANE "dataplane"
 #define CTL_FIELD_DAEMON    "daemon"
 #define CTL_FIELD_PEERS	    "peers"

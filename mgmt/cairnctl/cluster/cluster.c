@@ -5,6 +5,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "mgmt/cairnctl/monitoring/read_modes.h"
 #include "mgmt/cli/ask.h"
 #include "mgmt/cli/backup_argument.h"
 #include "mgmt/cli/backup_promise.h"
@@ -99,22 +100,39 @@ int cluster_init(const struct ctl_call *call)
 	return rc < 0 ? CTL_EXIT_FAILED : rc;
 }
 
+/* Each node decides its own mode, so this asks all that can be reached. */
+static json_t *ask_read_modes(const struct ctl_call *call)
+{
+	json_t *sockets, *answers, *modes;
+	uint32_t answered;
+
+	if (ask_sockets(call, &sockets) != CTL_EXIT_OK)
+		return json_array();
+	answers = ask_all(sockets, CTL_PATH_STATUS, &answered);
+	modes = read_modes_merge(answers);
+	json_decref(answers);
+	json_decref(sockets);
+	return modes;
+}
+
 int cluster_info(const struct ctl_call *call)
 {
 	static const char *const columns[] = { "NAME", "VALUE", NULL };
-	json_t *answer, *rows, *value;
+	json_t *answer, *rows, *value, *modes;
 	const char *name;
+	size_t i;
 	int rc = ask_cluster(call, &answer);
 
 	if (rc)
 		return rc;
+	modes = ask_read_modes(call);
 	if (call->format == CTL_JSON) {
-		rc = output_json("cairn.cluster/1",
-				 json_pack("{s:O, s:O, s:O*}", CTL_FIELD_CLUSTER,
-					   json_object_get(answer, CTL_FIELD_CLUSTER),
-					   CTL_FIELD_MEMBERS,
-					   json_object_get(answer, CTL_FIELD_MEMBERS), "leaders",
-					   json_object_get(answer, "leaders")));
+		rc = output_json(
+			"cairn.cluster/1",
+			json_pack("{s:O, s:O, s:O*, s:O}", CTL_FIELD_CLUSTER,
+				  json_object_get(answer, CTL_FIELD_CLUSTER), CTL_FIELD_MEMBERS,
+				  json_object_get(answer, CTL_FIELD_MEMBERS), "leaders",
+				  json_object_get(answer, "leaders"), "read_modes", modes));
 	} else {
 		rows = json_array();
 		json_object_foreach(json_object_get(answer, CTL_FIELD_CLUSTER), name, value)
@@ -122,8 +140,14 @@ int cluster_info(const struct ctl_call *call)
 			json_array_append_new(
 				rows, json_pack("{s:s, s:O}", "NAME", name, "VALUE", value));
 		}
+		json_array_foreach(modes, i, value)
+		{
+			json_array_append_new(rows, json_pack("{s:s, s:o}", "NAME", "reads",
+							      "VALUE", read_modes_text(value)));
+		}
 		rc = output_table(call, columns, rows);
 	}
+	json_decref(modes);
 	json_decref(answer);
 	return rc;
 }

@@ -8,6 +8,7 @@
 #include "mgmt/cairnctl/hosted/hosted.h"
 #include "mgmt/cairnctl/monitoring/drift.h"
 #include "mgmt/cairnctl/monitoring/findings.h"
+#include "mgmt/cairnctl/monitoring/read_modes.h"
 #include "mgmt/cli/access_error.h"
 #include "mgmt/cli/ask.h"
 #include "mgmt/cli/chosen.h"
@@ -548,12 +549,13 @@ static json_t *whole_json(const json_t *answers)
 	json_t *best = ask_best(answers);
 
 	return json_pack(
-		"{s:s, s:O?, s:O?, s:O?, s:O*, s:O*, s:o, s:o, s:O}", CTL_FIELD_STATE,
+		"{s:s, s:O?, s:O?, s:O?, s:O*, s:O*, s:o, s:o, s:o, s:O}", CTL_FIELD_STATE,
 		status_word(answers), CTL_FIELD_CLUSTER, json_object_get(best, CTL_FIELD_CLUSTER),
 		CTL_FIELD_MEMBERS, json_object_get(best, CTL_FIELD_MEMBERS), "capacity",
 		find_capacity(answers), BACKUP_LOSS_FIELD, find_least(answers, BACKUP_LOSS_FIELD),
 		CTL_FIELD_BACKUP_AGE, find_least(answers, CTL_FIELD_BACKUP_AGE), "findings",
-		findings_merge(answers), "addresses", merge_addresses(answers), "nodes", answers);
+		findings_merge(answers), "addresses", merge_addresses(answers), "read_modes",
+		read_modes_merge(answers), "nodes", answers);
 }
 
 static void print_rows(const struct ctl_call *call, const json_t *answers)
@@ -628,6 +630,21 @@ static bool is_missing(const json_t *answers, uint32_t answered)
 		       json_integer_value(json_object_get(cluster, "members_wanted"));
 }
 
+static void print_read_modes(const json_t *answers)
+{
+	json_t *modes = read_modes_merge(answers), *mode;
+	size_t i;
+
+	json_array_foreach(modes, i, mode)
+	{
+		json_t *text = read_modes_text(mode);
+
+		output_note("reads: %s", json_string_value(text));
+		json_decref(text);
+	}
+	json_decref(modes);
+}
+
 int status_health(const struct ctl_call *call)
 {
 	bool full = args_option(call, "full") != NULL;
@@ -661,6 +678,7 @@ int status_health(const struct ctl_call *call)
 	if (call->format == CTL_JSON) {
 		output_json("cairn.cluster-health/1", whole_json(answers));
 	} else {
+		print_read_modes(answers);
 		printf("%s\n", status);
 		output_flush();
 	}

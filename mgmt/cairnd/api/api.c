@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "mgmt/cairnd/api/api_priv.h"
+#include "mgmt/cairnd/api/api_read_mode.h"
 
 #include <stdio.h>
 
@@ -250,6 +251,7 @@ json_t *api_status(const struct api_view *view)
 		api_set(object, CTL_FIELD_REDIS, api_redis_status(view));
 	api_set(object, "ports", api_ports(view));
 	api_set(object, CTL_FIELD_AUTH, api_auth_status(view, &totals));
+	api_set(object, CTL_FIELD_READ_MODE, api_read_mode(view));
 	api_set(object, CTL_FIELD_DATAPLANE, status_dataplane(view));
 	api_set(object, CTL_FIELD_DAEMON,
 		json_pack("{s:i, s:s, s:o}", "pid", view->daemon_pid, "version", version_text,
@@ -287,6 +289,7 @@ json_t *api_health(const struct api_view *view)
 	api_set(object, CTL_FIELD_HEALTHY, json_boolean(healthy));
 	api_set(object, CTL_FIELD_STATE, json_string(api_state(view)));
 	api_set(object, CTL_FIELD_REASONS, reasons);
+	api_set(object, CTL_FIELD_READ_MODE, api_read_mode(view));
 	api_capacity_status(view, object);
 	return object;
 }
