@@ -23,7 +23,7 @@ dataplane_core_sources = files(
   'shards/census.c',
   'shards/deliver.c', 'shards/expiry.c', 'shards/locks/lock_monitor.c', 'shards/locks/lock_queue.c', 'shards/scan.c', 'shards/shards.c', 'shards/step.c', 'shards/sweep.c',
   'shards/locks/excerpt.c', 'shards/feed.c', 'shards/get_many.c', 'shards/readers.c', 'shards/sample.c', 'shards/watchers.c', 'shards/write_pause.c',
-  'tx/bundler.c', 'tx/confirm.c', 'tx/long_value.c', 'tx/push.c', 'tx/routes.c', 'tx/seal.c', 'tx/tx.c',
+  'tx/bundler.c', 'tx/held_reads.c', 'tx/long_value.c', 'tx/push.c', 'tx/routes.c', 'tx/seal.c', 'tx/tx.c',
   'telemetry/control.c', 'telemetry/sampler.c', 'telemetry/latency.c', 'telemetry/tap.c',
   'verify/judge.c', 'verify/pass.c', 'verify/serve.c', 'verify/verify.c',
   'worker.c', 'worker_publish.c', 'worker_recover.c', 'worker_start.c',

@@ -8,6 +8,7 @@
 #include "dataplane/base/key_board.h"
 #include "replication/membership/cadence.h"
 #include "replication/membership/capacities.h"
+#include "replication/membership/confirmation.h"
 #include "replication/membership/disk_stall.h"
 #include "replication/membership/evidence.h"
 #include "replication/membership/trust.h"
@@ -204,6 +205,7 @@ static bool execute(struct view_service *s)
 		case MEMBERSHIP_ACTION_LEASE:
 			s->order.lease_epoch = a->epoch;
 			s->order.lease_end_ns = a->lease_end_ns;
+			s->order.is_indispensable = a->is_indispensable;
 			ordered = true;
 			break;
 		case MEMBERSHIP_ACTION_PEERS:
@@ -290,10 +292,10 @@ static bool step(struct view_service *s, struct membership_event *ev)
 		ev->persist_seq_next = wal_seq_next(s->log->wal);
 		more = membership_step(s->membership, ev, &s->actions);
 		if (s->base->config.confirm) {
-			uint64_t confirmed = membership_confirmed(s->membership);
+			uint64_t confirmed = confirmation_done(s->membership);
 
 			s->base->news |= confirmed != confirm_done(s->base->config.confirm);
-			confirm_tell(s->base->config.confirm, membership_asked(s->membership),
+			confirm_tell(s->base->config.confirm, confirmation_started(s->membership),
 				     confirmed);
 		}
 		ordered |= execute(s);
@@ -454,8 +456,8 @@ static bool carry_out(struct view_service *s)
 		return false;
 	for (uint16_t i = 0; i < s->base->shard_count; i++)
 		replica_set_patience(s->base->own[i], s->order.pause_ns);
-	if (!s->base->apart &&
-	    !shards_take_lease(s->shards, s->order.lease_epoch, s->order.lease_end_ns))
+	if (!s->base->apart && !shards_take_lease(s->shards, s->order.lease_epoch,
+						  s->order.lease_end_ns, s->order.is_indispensable))
 		return false;
 	s->done = s->version;
 	return true;
@@ -732,11 +734,14 @@ static void tell_peers_down(struct view_service *s)
 	}
 }
 
-/* ask_due: some worker has read, and nobody has asked since. */
-static bool ask_due(const struct view_service *s)
+/* Returns when to start a round of confirmation for the reads that any worker is holding. */
+static uint64_t round_due_ns(const struct view_service *s)
 {
-	return s->base->config.confirm &&
-	       confirm_due(s->base->config.confirm, s->base->config.worker_count);
+	const struct worker_config *c = &s->base->config;
+
+	if (!c->confirm)
+		return UINT64_MAX;
+	return confirmation_due_ns(s->membership, confirm_wanted(c->confirm, c->worker_count));
 }
 
 static void give_events(struct view_service *s)
@@ -744,7 +749,6 @@ static void give_events(struct view_service *s)
 	struct membership_event durable = { .kind = MEMBERSHIP_EVENT_DURABLE,
 					    .durable_seq = s->log->durable };
 	struct membership_event tick = { .kind = MEMBERSHIP_EVENT_TICK };
-	struct membership_event ask = { .kind = MEMBERSHIP_EVENT_ASK };
 
 	if (s->stopping && !wal_is_announcing(s->log->wal))
 		restart(s, s->base->sb.incarnation);
@@ -758,8 +762,8 @@ static void give_events(struct view_service *s)
 		report_health(s);
 	if (s->more || s->base->now_ns >= membership_deadline_ns(s->membership))
 		(void)step(s, &tick);
-	if (ask_due(s))
-		(void)step(s, &ask);
+	if (s->base->now_ns >= round_due_ns(s))
+		(void)step(s, &(struct membership_event) { .kind = MEMBERSHIP_EVENT_CONFIRM });
 	if (s->has_positions &&
 	    wal_padding(s->log->wal) >= RECORD_HEAD_BYTES + round_up(EVIDENCE_RECORD_BYTES, 8))
 		(void)step(s, &(struct membership_event) { .kind = MEMBERSHIP_EVENT_WRITING });
@@ -805,10 +809,10 @@ uint64_t view_service_deadline_ns(const struct view_service *s)
 		return view_board_version(s->base->config.board) != s->version
 			       ? 0
 			       : s->health_ns + min_u64(late_ns, s->base->config.lazy_ns);
-	if (s->more || s->commanded || (s->waiting && confirmed(s)) || ask_due(s))
+	if (s->more || s->commanded || (s->waiting && confirmed(s)))
 		return 0;
 	late_ns = min_u64(beat_ns(s) / SHARES, s->base->config.lazy_ns);
-	return min_u64(s->health_ns + s->base->config.lazy_ns,
+	return min_u64(min_u64(round_due_ns(s), s->health_ns + s->base->config.lazy_ns),
 		       membership_deadline_ns(s->membership) + late_ns);
 }
 

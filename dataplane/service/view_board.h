@@ -27,6 +27,7 @@ struct view_board_order {
 	uint32_t ip[NODES_MAX];	     /* of peers; 0: unknown */
 	uint32_t disk_id[NODES_MAX]; /* membership_owners; and the rivals */
 	uint8_t rivals;
+	bool is_indispensable; /* of that lease; see struct replica */
 	bool known;   /* this process is the node: its workers may speak, and listen */
 	bool whole;   /* and its disk lacks nothing any more that it had promised */
 	bool stale_disk; /* membership_health.stale_disk of the whole node */

@@ -56,6 +56,14 @@ static uint32_t part_bytes(const struct shards *s, const struct scan_request *q)
 	return min_u32(datagram - WIRE_HEADER_BYTES - WIRE_MESSAGE_BYTES, PIECE_BYTES);
 }
 
+/* A confirmation in a later term says nothing about keys that were read in an earlier one. */
+static uint32_t term_of(const struct shards *s, const struct scan_request *q)
+{
+	const struct raft *raft = replica_raft(s->base->replica[q->header.shard]);
+
+	return raft ? raft_term(raft) : 0;
+}
+
 static void send_page(struct shards *s, struct scan_request *q)
 {
 	struct action reply = { .kind = ACTION_REPLY,
@@ -64,9 +72,10 @@ static void send_page(struct shards *s, struct scan_request *q)
 	struct wire_message *m = &reply.message;
 	struct scan_answer *page = &q->answer;
 	uint32_t part_max = part_bytes(s, q);
+	bool is_deposed = q->needs_confirmation && q->term != term_of(s, q);
 
 	*m = (struct wire_message) { .type = WIRE_RESULT, .id = q->message.id };
-	m->status = q->slices == 0 ? STATUS_BUSY : STATUS_OK;
+	m->status = q->slices == 0 || is_deposed ? STATUS_BUSY : STATUS_OK;
 	sampler_reply(&s->base->sampler, s->base->now_ns, q->header.session, m);
 	if (m->status == STATUS_BUSY) {
 		scan_index_missed(s);
@@ -81,7 +90,8 @@ static void send_page(struct shards *s, struct scan_request *q)
 	for (; m->ts.writer < page->bytes; m->ts.writer += m->value_bytes) {
 		m->value = page->value + m->ts.writer;
 		m->value_bytes = (uint16_t)min_u32(page->bytes - m->ts.writer, part_max);
-		tx_client(s->tx, q->header.shard, &reply);
+		tx_merged_part(s->tx, q->header.shard, &reply,
+			       (uint64_t)q->needs_confirmation << q->header.shard);
 	}
 }
 
@@ -156,8 +166,11 @@ static void begin_range(struct shards *s, struct scan_request *q, const struct w
 	uint32_t page_bytes = load_u16(m->value) != 0 ? load_u16(m->value) : part_bytes(s, q);
 
 	if (base_clock_ns(s->base) < replica_local_reads_end_ns(r) &&
-	    !(s->stalled >> q->header.shard & 1))
+	    !(s->stalled >> q->header.shard & 1)) {
 		q->message.ts = replica_scan_start(r);
+		q->needs_confirmation = s->base->config.confirm != NULL;
+		q->term = term_of(s, q);
+	}
 	q->method = SCAN_ORDERED;
 	q->keys_left = load_u16(m->value + 2);
 	q->answer.bytes_max = min_u32(page_bytes, RANGE_PAGE_BYTES_MAX) - 1;
@@ -205,6 +218,7 @@ void shards_scan(struct shards *s, const struct client_addr *from, const struct 
 		s->base->now_ns + (slot == SCANS_PARKED_MAX ? 0 : min_u64(limit_ns, PARKED_NS));
 	q->drains = s->scans.drains + 1;
 	q->slices = 0;
+	q->needs_confirmation = false;
 	q->passed.bytes = 0;
 	q->keys_left = UINT32_MAX;
 	range_decode(m, &q->range);

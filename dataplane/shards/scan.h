@@ -37,6 +37,8 @@ struct scan_request {
 	struct range range;	   /* the keys that remain */
 	struct range_bound passed; /* the last key examined, unless the response lists it */
 	uint32_t keys_left;
+	bool needs_confirmation; /* the page relies on a lease, but the clock may stop */
+	uint32_t term;		 /* Raft: when that lease was checked */
 
 	struct scan_answer answer;
 };

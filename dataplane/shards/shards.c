@@ -95,7 +95,8 @@ bool shards_take_view(struct shards *s, const struct view *view)
 			continue;
 		if (!fence_admits_view(s, view))
 			return false;
-		store_allow_readers(s->store, s->base->shard[i], 0); /* a view ends the lease */
+		store_allow_readers(s->store, s->base->shard[i], 0,
+				    false); /* a view ends the lease */
 		if (!shards_step(s, s->base->shard[i], &ev)) {
 			done = false;
 			continue;
@@ -107,14 +108,16 @@ bool shards_take_view(struct shards *s, const struct view *view)
 	return done;
 }
 
-bool shards_take_lease(struct shards *s, uint32_t epoch, uint64_t lease_end_ns)
+bool shards_take_lease(struct shards *s, uint32_t epoch, uint64_t lease_end_ns,
+		       bool is_indispensable)
 {
 	bool done = true;
 
 	for (uint16_t i = 0; i < s->base->shard_count; i++) {
 		struct event ev = { .kind = EVENT_LEASE,
 				    .lease_epoch = epoch,
-				    .lease_end_ns = lease_end_ns };
+				    .lease_end_ns = lease_end_ns,
+				    .is_indispensable = is_indispensable };
 
 		if (shards_step(s, s->base->shard[i], &ev))
 			continue;

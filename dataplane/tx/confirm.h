@@ -3,7 +3,7 @@
  * confirm.h: reads = "confirmed": how the workers of a node learn that what they have read was the
  * newest. Worker 0, which hosts the view service, asks the voters; questions are numbered. An
  * answer to a client may leave when a majority has granted a question that was made after the value
- * was read (membership_confirmed). One question serves all that was read before it, by any worker.
+ * was read (confirmation_done). One question serves all that was read before it, by any worker.
  *
  * No locks: worker 0 writes asked and confirmed, each worker its own wish. In the simulator one
  * thread plays all workers.
@@ -56,20 +56,15 @@ static inline void confirm_want(struct confirm_board *b, uint16_t worker, uint64
 	atomic_store_explicit(&b->wish[worker].number, number, memory_order_relaxed);
 }
 
-/*
- * confirm_due: worker 0: somebody waits for a question that has not been made, and all that were
- * made are answered. What gets lost is made good by the next heartbeat's.
- */
-static inline bool confirm_due(const struct confirm_board *b, uint16_t worker_count)
+/* Returns the latest round that any worker has requested. */
+static inline uint64_t confirm_wanted(const struct confirm_board *b, uint16_t worker_count)
 {
-	uint64_t asked = atomic_load_explicit(&b->asked, memory_order_relaxed);
+	uint64_t round = 0;
 
-	if (atomic_load_explicit(&b->confirmed, memory_order_relaxed) != asked)
-		return false;
 	for (uint16_t i = 0; i < worker_count; i++)
-		if (atomic_load_explicit(&b->wish[i].number, memory_order_relaxed) > asked)
-			return true;
-	return false;
+		round = max_u64(round,
+				atomic_load_explicit(&b->wish[i].number, memory_order_relaxed));
+	return round;
 }
 
 #endif

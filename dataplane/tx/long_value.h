@@ -24,11 +24,10 @@ struct long_value {
 struct tx;
 
 /*
- * If the reply has a long value that the client cannot receive, passes a reply with a reference to
- * `send` instead, and returns true.
+ * If the reply has a long value that the client cannot receive, sends a reply with a reference
+ * instead, and returns true.
  */
-bool long_value_redirect(struct tx *tx, uint16_t shard, const struct action *reply,
-			 void (*send)(struct tx *tx, uint16_t shard, const struct action *reply));
+bool long_value_redirect(struct tx *tx, uint16_t shard, const struct action *reply);
 
 /* Returns false if `name` is not that of a long value, or if the value is gone. */
 bool long_value_find(struct tx *tx, struct op_ts name, struct value *ret);

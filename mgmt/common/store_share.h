@@ -22,6 +22,7 @@ struct store_offer {
 	char version[64];    /* the store's layout is private to a release */
 	uint64_t started_ns; /* identifies the dataplane's control region */
 	uint16_t worker_count, shard_count;
+	uint8_t engine;			/* enum membership_engine */
 	int32_t thread_id[WORKERS_MAX]; /* see liveness_is_held */
 };
 

@@ -147,6 +147,8 @@ struct raft_config {
 	bool lossy_disk; /* one suspect disk of the group may have lost flushed writes */
 };
 
+enum confirmation_state { CONFIRMATION_PENDING, CONFIRMATION_DONE, CONFIRMATION_REFUSED };
+
 enum raft_record_kind {
 	RAFT_RECORD_ENTRY = 0,	  /* entry; voids all entries at >= its index from before */
 	RAFT_RECORD_HARD = 1,	  /* term, vote */

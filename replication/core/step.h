@@ -91,6 +91,7 @@ struct event {
 		struct {
 			uint64_t lease_end_ns; /* LEASE: this node's clock; 0 gives it up */
 			uint32_t lease_epoch;
+			bool is_indispensable; /* see struct replica */
 		};
 	};
 };

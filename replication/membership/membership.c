@@ -432,6 +432,12 @@ static void on_message(struct membership *m, const struct membership_event *ev,
 	case MEMBERSHIP_GRANT:
 		lease_on_grant(m, ev, a);
 		break;
+	case MEMBERSHIP_CONFIRM:
+		confirmation_on_request(m, ev, a);
+		break;
+	case MEMBERSHIP_CONFIRMED:
+		confirmation_on_response(m, ev);
+		break;
 	case MEMBERSHIP_COMMAND:
 	case MEMBERSHIP_RESULT:
 		command_on_message(m, ev, a);
@@ -541,9 +547,9 @@ static void on_event(struct membership *m, const struct membership_event *event,
 		if (identity_is_known(m)) /* else it would speak for another process */
 			lease_send_end(m, actions);
 		break;
-	case MEMBERSHIP_EVENT_ASK:
-		if (identity_is_known(m))
-			lease_ask_voters(m, actions);
+	case MEMBERSHIP_EVENT_CONFIRM:
+		if (identity_is_known(m) && m->agreed.revision != 0)
+			confirmation_start(m, actions);
 		break;
 	case MEMBERSHIP_EVENT_WRITING:
 		evidence_log(m, actions);
@@ -745,7 +751,7 @@ void membership_check(const struct membership *m)
 	must(!m->evidence.has_origin || m->evidence.origin_end_seq == 0);
 	must(!membership_has(m->reach, m->config.node));
 	must(m->durable_given <= m->durable);
-	must(m->confirmed_seq <= m->report_seq);
+	must(m->confirmation.done <= m->confirmation.started);
 	must(m->latest.revision >= m->agreed.revision || m->latest.revision <= raft_last(m->raft));
 	must(m->applied <= raft_commit(m->raft) || m->applied == 1);
 	must((m->agreed.members & m->agreed.shadows) == 0);

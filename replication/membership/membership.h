@@ -113,7 +113,9 @@ enum membership_type {
 	MEMBERSHIP_GRANT,		    /* the answer: yes or no, conf, newest state */
 	MEMBERSHIP_COMMAND,		    /* an operator's, on its way to the leader */
 	MEMBERSHIP_RESULT,
-	MEMBERSHIP_CONTACT, /* a node's name, or the address at which it was found */
+	MEMBERSHIP_CONTACT,   /* a node's name, or the address at which it was found */
+	MEMBERSHIP_CONFIRM,   /* id: the round; term: the instance ID of the sender */
+	MEMBERSHIP_CONFIRMED, /* echoes both; log_term: the newest conf; index: its index */
 	MEMBERSHIP_QUESTION = RAFT_TYPE_USER + 16, /* to all: is it all right that this is me? */
 	MEMBERSHIP_VERDICT,
 	MEMBERSHIP_RESUME = RAFT_TYPE_USER + 24, /* id: the instance that is to trust its disk */
@@ -216,7 +218,7 @@ enum membership_event_kind {
 	 * may be lost: may be said again. No other event may follow.
 	 */
 	MEMBERSHIP_EVENT_END,
-	MEMBERSHIP_EVENT_ASK, /* reads wait to be confirmed: see membership_confirmed */
+	MEMBERSHIP_EVENT_CONFIRM, /* starts a round: see confirmation_due_ns */
 	MEMBERSHIP_EVENT_WRITING, /* a log write is about to start, and has space for positions */
 };
 
@@ -253,6 +255,7 @@ struct membership_action {
 	enum membership_action_kind kind;
 	uint8_t to, node;
 	uint8_t code; /* RESULT: enum membership_result_code; NOTE: enum membership_note */
+	bool is_indispensable; /* LEASE: see struct replica */
 	uint32_t epoch;
 	uint64_t lease_end_ns;
 	uint64_t persist_seq;
@@ -384,15 +387,6 @@ const struct raft *membership_raft(const struct membership *m);
 
 /* membership_lease_end_ns: of this node; what the last ACTION_LEASE said. */
 uint64_t membership_lease_end_ns(const struct membership *m);
-
-/*
- * Reads that rest on no clock (reads = "confirmed"). membership_asked: number of this node's newest
- * report; each heartbeat makes one, and so does EVENT_ASK. membership_confirmed: a majority of the
- * voters has granted the report of that number, or a later one: when it was made, no view without
- * this node as a member had been agreed on.
- */
-uint64_t membership_asked(const struct membership *m);
-uint64_t membership_confirmed(const struct membership *m);
 
 /* membership_promised_ns: until when this voter has promised not to exclude the node; tests. */
 uint64_t membership_promised_ns(const struct membership *m, uint8_t node);

@@ -44,6 +44,16 @@ struct membership_grants {
 	uint64_t conf_index[NODES_MAX];
 };
 
+/* See confirmation.h. */
+struct confirmation {
+	uint64_t started, done;
+	struct membership_grants votes; /* `since` is the latest round that the voter confirmed */
+	uint8_t nearest;		/* bitmap of the peers to ask; 0: all voters */
+	uint64_t first_broadcast;	/* the round from which all voters were last asked */
+	uint64_t retry_ns;		/* when the rounds in flight count as lost */
+	uint64_t broadcast_ns;		/* when to ask all voters again */
+};
+
 /* watch: what the leader has been noticing about one node, and since when (0: not). */
 struct membership_watch {
 	uint64_t apart_ns[NODES_MAX]; /* one of the two does not hear the other */
@@ -201,9 +211,8 @@ struct membership {
 	uint64_t durable_given; /* told to the Raft core */
 
 	/* Member. */
-	struct membership_grants leased;    /* since: ns: when it was asked for */
-	struct membership_grants confirmed; /* since: number of the report answered */
-	uint64_t confirmed_seq;		    /* a majority has granted this report, or a later one */
+	struct membership_grants leased; /* since: ns: when it was asked for */
+	struct confirmation confirmation;
 	uint64_t lease_end_ns;
 	uint32_t lease_epoch;
 	uint64_t gave_up_seq; /* grants for reports up to it are void */
@@ -399,8 +408,15 @@ uint64_t lease_promise_ns(const struct membership *m); /* how long a grant binds
 void lease_start(struct membership *m);
 void lease_look_at_log(struct membership *m); /* entries have come or gone: what must be held */
 void lease_send_report(struct membership *m, struct membership_actions *a);
-/* lease_ask_voters: a report to them alone, now: reads wait for their word. */
-void lease_ask_voters(struct membership *m, struct membership_actions *a);
+void lease_report_to_voters(struct membership *m, struct membership_actions *a);
+/* Returns whether this node is a working member as far as it knows. */
+bool lease_may_request(const struct membership *m);
+/* Returns whether this node is a voter whose log, committed or not, keeps that member. */
+bool lease_may_grant(const struct membership *m, uint8_t node, uint32_t incarnation);
+void lease_take_grant(struct membership_grants *grants, uint8_t from, uint64_t since,
+		      const struct membership_grant *g);
+/* Returns the highest `since` that a majority has reached, or 0. */
+uint64_t lease_granted(const struct membership *m, const struct membership_grants *grants);
 void lease_on_report(struct membership *m, const struct membership_event *ev,
 		     struct membership_actions *a);
 void lease_on_grant(struct membership *m, const struct membership_event *ev,
@@ -410,6 +426,14 @@ void lease_on_peer_down(struct membership *m, uint8_t node, uint32_t incarnation
 			struct membership_actions *a);
 /* lease_send_end: to all, that this node has ended. */
 void lease_send_end(struct membership *m, struct membership_actions *a);
+
+/* confirmation.c */
+void confirmation_start(struct membership *m, struct membership_actions *a);
+void confirmation_on_request(struct membership *m, const struct membership_event *ev,
+			     struct membership_actions *a);
+void confirmation_on_response(struct membership *m, const struct membership_event *ev);
+void confirmation_on_report(struct membership *m, uint64_t seq);
+void confirmation_on_grant(struct membership *m, uint8_t from, const struct membership_grant *g);
 
 /* watch.c */
 bool watch_alive(const struct membership *m, uint8_t node);

@@ -282,6 +282,14 @@ bool raft_configuring(const struct raft *r);
 uint64_t raft_lease_end_ns(const struct raft *r);
 
 /*
+ * Confirms, without relying on any clock, that this node still leads. The first function requests a
+ * heartbeat round, which starts at the next tick, and returns a ticket for the second. A node that
+ * does not lead, or has not led throughout, gets CONFIRMATION_REFUSED.
+ */
+uint64_t raft_request_confirmation(struct raft *r);
+enum confirmation_state raft_confirmation(const struct raft *r, uint64_t ticket);
+
+/*
  * raft_peer_down: that node's process has surely ended: what this node promised it as its leader is
  * void, and it stands at once. Where leaders answer reads by lease the caller has to know that the
  * node does not lead again already, in its next life.
@@ -333,6 +341,15 @@ static inline bool raft_conf_quorum(const struct raft_conf *conf, uint8_t set)
 {
 	return raft_is_majority(set, conf->voters) &&
 	       (conf->voters_old == 0 || raft_is_majority(set, conf->voters_old));
+}
+
+/* Returns whether every majority includes the node, among both the old and the new voters. */
+static inline bool raft_conf_requires(const struct raft_conf *conf, uint8_t node)
+{
+	uint8_t others = (uint8_t) ~(1u << node);
+
+	return !raft_is_majority(others, conf->voters) &&
+	       !raft_is_majority(others, conf->voters_old);
 }
 
 /* Whether the nodes in `present` cover every majority of `voters` (suspect.c). */

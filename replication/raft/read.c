@@ -184,6 +184,28 @@ uint64_t raft_lease_end_ns(const struct raft *r)
 	return r->quorum_round > r->transfer_round ? r->lease_end_ns : 0;
 }
 
+/* A ticket has the term in its upper half, and the low bits of the round in its lower half. */
+uint64_t raft_request_confirmation(struct raft *r)
+{
+	if (r->role != RAFT_LEADER)
+		return 0;
+	r->round_wanted = true;
+	return (uint64_t)r->term << 32 | (uint32_t)(r->round + 1);
+}
+
+enum confirmation_state raft_confirmation(const struct raft *r, uint64_t ticket)
+{
+	if (r->role != RAFT_LEADER || r->failed || ticket >> 32 != r->term)
+		return CONFIRMATION_REFUSED;
+	return (int32_t)(uint32_t)(r->quorum_round - ticket) >= 0 ? CONFIRMATION_DONE
+								  : CONFIRMATION_PENDING;
+}
+
+static bool raft_read_round_is_due(const struct raft *r)
+{
+	return r->round_wanted && r->quorum_round >= r->round && !r->transfer_sent;
+}
+
 /* raft_read_add: one more in the ring; there is room. */
 static void raft_read_add(struct raft *r, enum raft_read_state what, uint64_t id, uint8_t from)
 {
@@ -297,7 +319,7 @@ void raft_read_settle(struct raft *r)
 			r->round_wanted = true;
 	}
 	raft_read_quorum(r);
-	if (r->round_wanted && r->quorum_round >= r->round && !r->transfer_sent) {
+	if (raft_read_round_is_due(r)) {
 		raft_read_round(r);
 		raft_read_quorum(r); /* a single voter */
 	}
@@ -352,6 +374,8 @@ uint64_t raft_read_deadline_ns(const struct raft *r)
 {
 	uint64_t ns = UINT64_MAX;
 
+	if (r->role == RAFT_LEADER && raft_read_round_is_due(r))
+		return 0;
 	if (r->read_head < r->read_tail)
 		ns = raft_read_slot(r, r->read_head)->until_ns;
 	if (r->role == RAFT_FOLLOWER && r->read_sent > r->read_head &&

@@ -130,6 +130,7 @@ static void look(struct replica *r)
 	uint8_t leader = raft_leader(rs->raft);
 
 	r->lease_end_ns = leader == r->config.node ? raft_lease_end_ns(rs->raft) : 0;
+	r->is_indispensable = raft_conf_requires(raft_conf(rs->raft), r->config.node);
 	r->linked = leader != RAFT_NODE_NONE;
 	if (r->linked)
 		rs->leader_ns = r->now_ns;

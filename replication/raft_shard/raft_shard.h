@@ -104,6 +104,7 @@ bool raft_shard_is_long(const uint8_t *data, uint32_t bytes);
 
 /* Returns whether this node leads the shard under a lease and has applied all committed entries. */
 bool raft_shard_reads_locally(const struct replica *r);
+uint64_t raft_shard_request_confirmation(struct replica *r);
 struct absence raft_shard_absence(const struct replica *r, const struct entry *e);
 
 #endif

@@ -17,7 +17,12 @@ struct fault {
 };
 
 static struct rng rng;
-static struct fault faults[3];
+static struct fault faults[4];
+
+static struct {
+	uint8_t node;
+	uint64_t hears_ns; /* when its peers' frames reach it again, or 0 */
+} machine;
 
 static void crash(void)
 {
@@ -65,13 +70,39 @@ static void resume_gateway(void)
 	gateways_pause(0);
 }
 
+static void hear_again(void)
+{
+	nodes_deafen(machine.node, false);
+	machine.hears_ns = 0;
+}
+
+static void pause_machine(void)
+{
+	hear_again();
+	machine.node = (uint8_t)rng_below(&rng, plan.gateways);
+	run_trace("machine %u pauses, and its clock stops", machine.node);
+	nodes_pause(machine.node, true);
+	nodes_deafen(machine.node, true);
+}
+
+static void resume_machine(void)
+{
+	run_trace("the machine resumes");
+	nodes_pause(machine.node, false);
+	machine.hears_ns = nodes_now_ns() + RNG_PICK(&rng, 0, 5, 20) * RUN_MS;
+}
+
 void faults_begin(void)
 {
+	const bool pauses_machines = plan.is_virtual && !plan.is_calm;
+
 	rng = rng_make(plan.seed, RUN_FAULTS);
 	faults[0] = (struct fault) { crash, restart, .left = plan.crashes * FAULTS_MAX };
 	faults[1] = (struct fault) { partition, reconnect, .left = plan.partitions * FAULTS_MAX };
 	faults[2] =
 		(struct fault) { pause_gateway, resume_gateway, .left = plan.pauses * FAULTS_MAX };
+	faults[3] = (struct fault) { pause_machine, resume_machine,
+				     .left = pauses_machines * FAULTS_MAX };
 	for (struct fault *f = faults; f < faults + ARRAY_LEN(faults); f++)
 		f->due_ns = nodes_now_ns() + rng_below(&rng, GAP_NS);
 	network_set_loss(plan.loss_ppm);
@@ -79,6 +110,8 @@ void faults_begin(void)
 
 void faults_step(void)
 {
+	if (machine.hears_ns != 0 && nodes_now_ns() >= machine.hears_ns)
+		hear_again();
 	for (struct fault *f = faults; f < faults + ARRAY_LEN(faults); f++) {
 		if (f->left == 0 || nodes_now_ns() < f->due_ns)
 			continue;
@@ -96,4 +129,5 @@ void faults_end(void)
 	for (struct fault *f = faults; f < faults + ARRAY_LEN(faults); f++)
 		if (f->is_active)
 			f->heal();
+	hear_again();
 }

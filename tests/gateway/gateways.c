@@ -7,6 +7,7 @@
 #include "mgmt/redis/server/cluster.h"
 #include "tests/gateway/network.h"
 #include "tests/gateway/nodes.h"
+#include "tests/gateway/system.h"
 
 void __wrap_local_store_follow(struct local_store *s, const struct control_region *control);
 bool __wrap_liveness_is_held(const struct control_liveness *l, uint16_t worker, int32_t thread_id);
@@ -69,8 +70,9 @@ struct gateway *gateways_enter(uint8_t index)
 {
 	struct process *p = &processes[index];
 
-	if (paused >> index & 1)
+	if ((paused >> index & 1) || nodes_is_paused(index))
 		return NULL;
+	system_enter(index);
 	cluster_read_clocks(&p->gateway.alarms);
 	p->gateway.alarms.unix_us = (int64_t)(RUN_UNIX_MS * 1000 + nodes_now_ns() / 1000);
 	if (plan.direct_reads)
@@ -86,6 +88,8 @@ static void open_process(uint8_t index)
 	memset(p, 0, sizeof(*p));
 	p->config.node_id = index;
 	p->config.redis_threads = 1;
+	p->config.cluster_reads = plan.is_virtual ? CONFIG_READS_CONFIRMED : CONFIG_READS_LEASE;
+	system_enter(index);
 	p->gateway.settings = (struct settings) { .timeout_ms = plan.timeout_ms,
 						  .script_ms = 250,
 						  .connections_max = 100,
@@ -113,6 +117,7 @@ void gateways_end(void)
 	for (; running > 0; running--) {
 		struct process *p = &processes[running - 1];
 
+		system_enter((uint8_t)(running - 1));
 		totals.transactions += p->gateway.executor.count.transactions;
 		totals.direct_reads += p->gateway.count.direct[BACKEND_DIRECT_OK];
 		gateway_free(&p->gateway);

@@ -15,6 +15,7 @@ static void report_lock(void *context, const struct abandoned_lock *lock)
 {
 	uint8_t node = (uint8_t)((struct cairn **)context - resolver);
 
+	system_enter(node);
 	txn_resolve(client_coordinator(resolver[node]), lock, node, client_clock_ns());
 	resolver[node]->unsent = true;
 }
@@ -30,6 +31,7 @@ void nodes_restart(uint8_t node)
 	if (resolver[node])
 		return;
 	run_trace("node %u starts", node);
+	system_enter(node);
 	must(direct_connect(&options, NULL, &resolver[node]) == 0);
 	network_attach(resolver[node], node);
 	start(node, 0);
@@ -69,6 +71,7 @@ void nodes_begin(void)
 		config->reader_ns = system_uptime_ns;
 		config->report_lock = report_lock;
 		config->resolver_context = &resolver[n];
+		config->confirm = plan.is_virtual ? &rig.node[n].confirm : NULL;
 		config->lock_timeout_ns = 20 * MS;
 		nodes_restart(n);
 	}
@@ -86,10 +89,27 @@ void nodes_step(void)
 	struct cairn_result result;
 
 	turn(TURN_NS);
-	for (uint8_t n = 0; n < RUN_NODES; n++)
-		if (resolver[n] &&
+	for (uint8_t n = 0; n < RUN_NODES; n++) {
+		system_enter(n);
+		if (resolver[n] && !nodes_is_paused(n) &&
 		    (network_is_readable(resolver[n]) || cairn_sleep_ns(resolver[n]) == 0))
 			must(cairn_poll(resolver[n], &result, 1) == 0);
+	}
+}
+
+void nodes_pause(uint8_t node, bool is_paused)
+{
+	rig.node[node].is_paused = is_paused;
+}
+
+bool nodes_is_paused(uint8_t node)
+{
+	return rig.node[node].is_paused;
+}
+
+void nodes_deafen(uint8_t node, bool is_deaf)
+{
+	rig.node[node].cut = is_deaf ? UINT8_MAX : 0;
 }
 
 uint64_t nodes_now_ns(void)
@@ -102,6 +122,7 @@ void nodes_map(uint8_t node, struct local_mapping *ret)
 	const struct node *n = &rig.node[node];
 
 	ret->offer.shard_count = SHARDS;
+	ret->offer.engine = rig.engine;
 	for (ret->count = 0; ret->count < rig.workers && n->worker[ret->count]; ret->count++)
 		must(store_reader_init(&ret->reader[ret->count],
 				       worker_store(n->worker[ret->count]),

@@ -17,6 +17,13 @@ uint64_t nodes_now_ns(void);
 void nodes_crash(uint8_t node);
 void nodes_restart(uint8_t node);
 
+/* Pauses or resumes the node's machine, including its gateway. Its clock stands still meanwhile. */
+void nodes_pause(uint8_t node, bool is_paused);
+bool nodes_is_paused(uint8_t node);
+
+/* Drops the frames from the other nodes, as after a migration that the switch has yet to notice. */
+void nodes_deafen(uint8_t node, bool is_deaf);
+
 /* Fill in the readers of the node's stores, which are valid until the next step or crash. */
 void nodes_map(uint8_t node, struct local_mapping *ret);
 

@@ -89,17 +89,19 @@ static void make_plan(uint64_t seed)
 	plan.scripts = rng_below(&rng, 2);
 	plan.watches = rng_below(&rng, 4) != 0;
 	plan_faults(&rng);
+	plan.is_virtual = rng_below(&rng, 3) != 0;
 }
 
 static void trace_plan(void)
 {
 	run_trace(
 		"seed %llu: engine=%s workers=%u gateways=%u clients=%u timeout_ms=%u by_key=%d "
-		"direct_reads=%d key_bytes=%u delay_ns=%llu loss_ppm=%u slow_scripts=%d calm=%d",
+		"direct_reads=%d key_bytes=%u delay_ns=%llu loss_ppm=%u slow_scripts=%d calm=%d "
+		"virtual=%d",
 		(unsigned long long)plan.seed, plan.raft ? "raft" : "hermes", plan.workers,
 		plan.gateways, plan.clients, plan.timeout_ms, plan.by_key, plan.direct_reads,
 		plan.key_bytes, (unsigned long long)plan.delay_ns, plan.loss_ppm, plan.slow_scripts,
-		plan.is_calm);
+		plan.is_calm, plan.is_virtual);
 }
 
 static void step(void)

@@ -5,6 +5,7 @@
 #include <time.h>
 
 #include "tests/gateway/nodes.h"
+#include "tests/unit/dataplane/service_rig.h"
 
 #define SECOND_NS	   (1000 * RUN_MS)
 #define BOOTED_NS	   (1000 * SECOND_NS) /* the product takes time 0 to be long ago */
@@ -16,16 +17,21 @@ int __wrap_timer_settime(timer_t timer, int flags, const struct itimerspec *next
 			 struct itimerspec *ret_old);
 
 static struct rng rng;
+static uint8_t machine;
 
 void system_begin(void)
 {
 	rng = rng_make(plan.seed, RUN_SYSTEM);
 }
 
-uint64_t system_uptime_ns(void *unused)
+void system_enter(uint8_t node)
 {
-	(void)unused;
-	return BOOTED_NS + nodes_now_ns();
+	machine = node;
+}
+
+uint64_t system_uptime_ns(void *node)
+{
+	return BOOTED_NS + node_clock_ns((uint8_t)((struct node *)node - rig.node));
 }
 
 uint64_t system_unix_ms(void *unused)
@@ -42,7 +48,7 @@ static struct timespec timespec_of(uint64_t ns)
 int __wrap_clock_gettime(clockid_t clock, struct timespec *ret)
 {
 	*ret = timespec_of(clock == CLOCK_REALTIME ? RUN_UNIX_MS * RUN_MS + nodes_now_ns()
-						   : system_uptime_ns(NULL));
+						   : system_uptime_ns(&rig.node[machine]));
 	return 0;
 }
 

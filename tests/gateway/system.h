@@ -10,8 +10,11 @@
 
 void system_begin(void);
 
-/* What the monotonic clocks and the wall clock show. The argument is ignored. */
-uint64_t system_uptime_ns(void *unused);
+/* Selects the machine whose monotonic clocks the product reads next. */
+void system_enter(uint8_t node);
+
+/* Return what the node's monotonic clocks show, and what all wall clocks show. */
+uint64_t system_uptime_ns(void *node);
 uint64_t system_unix_ms(void *unused);
 
 #endif

@@ -100,9 +100,8 @@ static void tidy(struct membership *m)
 	memset(&m->counters, 0, sizeof(m->counters));
 	memset(&m->raft_actions, 0, sizeof(m->raft_actions));
 	memset(m->note, 0, sizeof(m->note));
-	memset(&m->confirmed, 0, sizeof(m->confirmed)); /* no reads here */
-	m->confirmed_seq = 0;
-	memset(&m->disk_stall, 0, sizeof(m->disk_stall)); /* no stalls here */
+	memset(&m->confirmation, 0, sizeof(m->confirmation)); /* no reads here */
+	memset(&m->disk_stall, 0, sizeof(m->disk_stall));     /* no stalls here */
 	memset(m->report_out, 0, sizeof(m->report_out));
 	memset(m->grant_out, 0, sizeof(m->grant_out));
 	memset(m->command_out, 0, sizeof(m->command_out));

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "mgmt/redis/gateway/gateway.h"
 
+#include "mgmt/redis/gateway/execution/direct.h"
 #include "replication/core/time_units.h"
 
 void gateway_init(struct gateway *g, struct backend *backend, uint64_t seed)
@@ -28,6 +29,7 @@ void gateway_init(struct gateway *g, struct backend *backend, uint64_t seed)
 	list_init(&g->connections);
 	list_init(&g->ready);
 	list_init(&g->later);
+	list_init(&g->at_barrier);
 	flush_gate_init(&g->flush_gate);
 	list_init(&g->notified);
 	list_init(&g->unauthenticated);
@@ -98,6 +100,7 @@ void gateway_run(struct gateway *g)
 	if (bus_needs_lease(&g->pubsub.bus))
 		acl_refresh(g);
 	list_join(&g->ready, &g->later);
+	direct_wake(g);
 	do {
 		while (!list_is_empty(&g->ready))
 			connection_advance(CONTAINER(g->ready.next, struct connection, turn));
@@ -116,7 +119,8 @@ uint64_t gateway_due_ns(const struct gateway *g)
 	const struct queues *q = &g->queues;
 
 	if (!list_is_empty(&g->ready) || !list_is_empty(&g->later) || !list_is_empty(&q->urgent) ||
-	    executor_is_due(&g->executor) || !list_is_empty(&g->flush_queues.ready) ||
+	    direct_is_due(g) || executor_is_due(&g->executor) ||
+	    !list_is_empty(&g->flush_queues.ready) ||
 	    (!list_is_empty(&q->ready) && q->active < BACKEND_OPERATIONS_MAX))
 		return 0;
 	return min_u64(alarm_next_ns(&g->alarms), bus_due_ns(&g->pubsub.bus));

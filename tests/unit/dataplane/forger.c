@@ -3,7 +3,7 @@
 
 #include "replication/core/value_meta.h"
 #include "replication/core/wire/raft_wire.h"
-#include "replication/membership/wire.h"
+#include "replication/membership/membership_priv.h"
 #include "replication/replica_inspect.h"
 
 #define PAYLOAD(buf) ((buf)->data + FRAME_HEADERS_BYTES)
@@ -366,7 +366,7 @@ static uint32_t draft_service(struct forger *f, uint8_t type, uint8_t to, uint8_
 
 	fill_bytes(f, out, 512);
 	if (type == MEMBERSHIP_GRANT) {
-		store_u64(out, membership_asked(service(to)));
+		store_u64(out, service(to)->report_seq);
 		store_u64(out + 8, rng_below(&f->rng, rig.now_ns));
 		draft_conf(f, out + 28);
 		if (out[32] & GRANT_STATE)

@@ -202,9 +202,14 @@ const struct netdev_counters *netdev_counters(const struct netdev *dev)
 
 /* ---- nodes ----------------------------------------------------------------------------------- */
 
+uint64_t node_clock_ns(uint8_t n)
+{
+	return rig.now_ns - rig.node[n].paused_ns;
+}
+
 static uint64_t clock_ns(void *context)
 {
-	return *(const uint64_t *)context + rig.ahead_ns;
+	return node_clock_ns((uint8_t)((struct node *)context - rig.node)) + rig.ahead_ns;
 }
 
 struct worker_config config_of(uint8_t n)
@@ -239,7 +244,7 @@ struct worker_config config_of(uint8_t n)
 			  .bytes_max = 1 << 18,
 			  .drift_ppm = 100 },
 		.clock_ns = clock_ns,
-		.clock_context = &rig.now_ns,
+		.clock_context = &rig.node[n],
 		.port_base = PORT,
 		.space_low_permille = 100,
 	};
@@ -311,6 +316,7 @@ void start(uint8_t n, uint32_t above)
 	uint64_t offset, bytes;
 
 	view_board_init(&node->board);
+	memset(&node->confirm, 0, sizeof(node->confirm));
 	control_init(&node->control, CLUSTER, rig.now_ns);
 	for (uint8_t w = 0; w < rig.workers; w++) {
 		struct worker_config config = node->config;
@@ -367,15 +373,17 @@ void turn(uint64_t ns)
 		rig.now_ns += TURN_NS;
 		if (rig.on_turn)
 			rig.on_turn();
+		for (uint8_t n = 0; n < rig.count; n++)
+			rig.node[n].paused_ns += rig.node[n].is_paused ? TURN_NS : 0;
 		for (uint32_t i = 0; i < (uint32_t)rig.count * rig.workers; i++) {
 			uint8_t n = (uint8_t)(i / rig.workers), w = (uint8_t)(i % rig.workers);
 			struct node *node = &rig.node[n];
 			uint32_t above = 0;
 
-			if (!node->worker[w] || node->frozen[w])
+			if (!node->worker[w] || node->frozen[w] || node->is_paused)
 				continue;
 			sim_disk_advance(node->disk[w], rig.now_ns);
-			worker_poll(node->worker[w], rig.now_ns);
+			worker_poll(node->worker[w], node_clock_ns(n));
 			sequencer_check(node->worker[w]->sequencer);
 			if (w == 0 && worker_wants_restart(node->worker[0], &above)) {
 				node->restarts++;
@@ -412,7 +420,7 @@ bool settled(uint8_t members)
 
 			bool leased = rig.engine == ENGINE_RAFT ||
 				      replica_lease_end_ns(worker_replica(node->worker[w], w)) >
-					      rig.now_ns;
+					      node_clock_ns(n);
 
 			for (uint16_t shard = w; shard < SHARDS; shard += rig.workers)
 				leased &= !replica_status(worker_replica(node->worker[w], shard))

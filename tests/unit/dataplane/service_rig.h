@@ -15,6 +15,7 @@
 
 #include <cmocka.h>
 
+#include "dataplane/tx/confirm.h"
 #include "dataplane/worker.h"
 #include "replication/core/slot.h"
 #include "replication/raft_shard/raft_shard.h"
@@ -50,7 +51,10 @@ struct node {
 	struct control_region control;
 	uint8_t cut; /* bitmap: nodes no frames come from */
 	bool frozen[WORKERS];
-	uint64_t peer_bytes;	  /* received from other nodes, including frame headers */
+	bool is_paused; /* like a virtual machine: it does not run, and its clock stands still */
+	uint64_t paused_ns;	      /* in total */
+	struct confirm_board confirm; /* for config.confirm */
+	uint64_t peer_bytes;	      /* received from other nodes, including frame headers */
 	bool forgot;		  /* its last life ended because it had an older copy of its disk */
 	uint32_t restarts, disks; /* it has had before this one */
 };
@@ -103,6 +107,7 @@ void stop(uint8_t n);
 void end_rig(void);
 /* turn: time passes; as the program does, a node that asks for it is started again. */
 void turn(uint64_t ns);
+uint64_t node_clock_ns(uint8_t n);
 const struct membership *service(uint8_t n);
 uint8_t leader(void);
 /*

@@ -23,21 +23,15 @@ static void only_later_questions_speak(void **state)
 	assert_int_equal(confirm_next(&board), 72);
 }
 
-/* One question at a time serves the wishes of all workers. */
 static void one_question_for_all(void **state)
 {
 	(void)state;
 	confirm_tell(&board, 80, 80);
-	assert_false(confirm_due(&board, WORKERS));
 	confirm_want(&board, 2, confirm_next(&board));
-	assert_true(confirm_due(&board, WORKERS));
+	assert_int_equal(confirm_wanted(&board, WORKERS), 81);
 	confirm_tell(&board, 81, 80);
 	confirm_want(&board, 1, confirm_next(&board));
-	assert_false(confirm_due(&board, WORKERS)); /* under way */
-	confirm_tell(&board, 81, 81);
-	assert_true(confirm_due(&board, WORKERS));
-	confirm_tell(&board, 82, 82);
-	assert_false(confirm_due(&board, WORKERS));
+	assert_int_equal(confirm_wanted(&board, WORKERS), 82);
 }
 
 int main(void)

@@ -28,6 +28,9 @@ static struct store *stores[WORKERS];
 static struct control_region control;
 static struct local_mapping mapping;
 static struct local_store local;
+static uint64_t passed[SHARDS];
+
+#define BARRIER 7u /* that the reads must follow */
 
 static uint16_t add_key(const uint8_t *key, uint32_t bytes)
 {
@@ -38,7 +41,7 @@ static uint16_t add_key(const uint8_t *key, uint32_t bytes)
 	e->version = 1;
 	entry_set_value(e, key, 1, 0);
 	store_seal(s, e);
-	store_allow_readers(s, shard, UINT64_MAX);
+	store_allow_readers(s, shard, UINT64_MAX, false);
 	return shard;
 }
 
@@ -59,7 +62,8 @@ static int set_up(void **state)
 	}
 	for (uint8_t name = 'a'; name <= 'z'; name++)
 		names[add_key(&name, 1)][0] = (char)name;
-	local_store_init(&local, NULL);
+	memset(passed, 0, sizeof(passed));
+	local_store_init(&local, NULL, passed);
 	local.mapping = &mapping;
 	memset(&control, 0, sizeof(control));
 	assert_int_equal(liveness_init(&control.liveness, WORKERS), 0);
@@ -82,7 +86,7 @@ static uint32_t leading; /* the number of keys that read_keys() has read */
 static enum backend_direct read_keys(struct text *keys, uint32_t count)
 {
 	leading = count;
-	return local_store_read(&local, &control, keys, &leading);
+	return local_store_read(&local, &control, BARRIER, keys, &leading);
 }
 
 /* Reads the keys of the first `count` shards. */
@@ -99,12 +103,29 @@ static enum backend_direct read_shards(uint32_t count)
 	return result;
 }
 
+static void a_stoppable_clock_needs_the_barrier(void **state)
+{
+	(void)state;
+	liveness_hold(&control.liveness, 1);
+	store_allow_readers(stores[1], 3, UINT64_MAX, true);
+	assert_int_equal(local_store_barrier_shards(&local), 1u << 3);
+	assert_int_equal(read_shards(3), BACKEND_DIRECT_OK);
+	passed[3] = BARRIER - 1;
+	assert_int_equal(read_shards(4), BACKEND_DIRECT_UNAVAILABLE);
+	passed[3] = BARRIER;
+	assert_int_equal(read_shards(4), BACKEND_DIRECT_OK);
+	store_allow_readers(stores[1], 3, 0, true);
+	assert_int_equal(local_store_barrier_shards(&local), 0);
+	assert_int_equal(read_shards(4), BACKEND_DIRECT_UNAVAILABLE);
+	liveness_drop(&control.liveness, 1);
+}
+
 static void every_shard_needs_its_lease(void **state)
 {
 	(void)state;
 	liveness_hold(&control.liveness, 1);
 	assert_int_equal(read_shards(4), BACKEND_DIRECT_OK);
-	store_allow_readers(stores[1], 3, store_share_clock_ns(NULL));
+	store_allow_readers(stores[1], 3, store_share_clock_ns(NULL), false);
 	assert_int_equal(read_shards(4), BACKEND_DIRECT_UNAVAILABLE);
 	assert_int_equal(leading, 0);
 	assert_int_equal(read_shards(3), BACKEND_DIRECT_OK);
@@ -247,6 +268,8 @@ int main(void)
 		cmocka_unit_test_setup_teardown(a_key_that_may_have_expired_is_not_read, set_up,
 						tear_down),
 		cmocka_unit_test_setup_teardown(every_shard_needs_its_lease, set_up, tear_down),
+		cmocka_unit_test_setup_teardown(a_stoppable_clock_needs_the_barrier, set_up,
+						tear_down),
 		cmocka_unit_test_setup_teardown(a_dead_worker_is_not_read, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(a_replaced_dataplane_is_not_read, set_up,
 						tear_down),

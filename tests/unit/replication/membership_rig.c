@@ -354,6 +354,11 @@ void rig_goodbye(struct rig *r, uint8_t node)
 	step(r, node, &ev);
 }
 
+void rig_confirm(struct rig *r, uint8_t node)
+{
+	step(r, node, &(struct membership_event) { .kind = MEMBERSHIP_EVENT_CONFIRM });
+}
+
 void rig_stop(struct rig *r, uint8_t node)
 {
 	rig_goodbye(r, node);

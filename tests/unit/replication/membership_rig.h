@@ -115,6 +115,9 @@ void rig_run(struct rig *r, uint64_t ns);
 bool rig_until(struct rig *r, bool (*condition)(struct rig *r, uint32_t argument),
 	       uint32_t argument, uint64_t ns);
 
+/* Starts a round of confirmation at the node. */
+void rig_confirm(struct rig *r, uint8_t node);
+
 void rig_kill(struct rig *r, uint8_t node);
 /* rig_goodbye: it says that it ends. rig_stop: and does. */
 void rig_goodbye(struct rig *r, uint8_t node);

@@ -226,7 +226,7 @@ static void grant(struct rig *r, uint8_t from, uint64_t number)
 	struct membership_grant g = { .seq = number,
 				      .flags = GRANT_GIVEN,
 				      .lease_us = UINT32_MAX,
-				      .sent_ns = 1,
+				      .sent_ns = r->now_ns,
 				      .conf = { .voters = 7 },
 				      .conf_index = 1 };
 	struct raft_message message = { .type = MEMBERSHIP_GRANT, .payload = payload };
@@ -246,22 +246,20 @@ static void grant(struct rig *r, uint8_t from, uint64_t number)
 static void earlier_lives_do_not_count(void **state)
 {
 	struct rig *r = rig_served(3, 0);
-	uint64_t former, before;
+	uint64_t former;
 
 	(void)state;
 	rig_run(r, 2 * SECOND);
-	former = membership_asked(r->node[0].service);
+	former = r->node[0].service->report_seq;
 	rig_kill(r, 0);
 	rig_start(r, 0);
 	assert_true(rig_until(r, rig_members, 6, SECOND));
 	assert_true(rig_until(r, rig_members, 7, SECOND));
 	rig_isolate(r, 0, true);
 	rig_run(r, 3 * SECOND);
-	before = membership_confirmed(r->node[0].service);
-	assert_true(membership_asked(r->node[0].service) > before);
 	grant(r, 1, former);
 	grant(r, 2, former);
-	assert_int_equal(membership_confirmed(r->node[0].service), before);
+	assert_true(membership_lease_end_ns(r->node[0].service) < r->now_ns);
 	rig_destroy(r);
 }
 

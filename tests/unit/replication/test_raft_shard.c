@@ -24,37 +24,6 @@ static void elects_and_serves(void **state)
 	rig_end();
 }
 
-static void confirmed(struct replica_config *c)
-{
-	c->confirm_reads = true;
-}
-
-/* A leader that hears nobody may be one no more, whatever its clock says: it answers no read. */
-static void reads_wait_for_a_majority(void **state)
-{
-	uint8_t leader;
-
-	(void)state;
-	rig_adjust = confirmed;
-	rig_begin(3, 1, 0);
-	rig_run(200);
-	leader = (uint8_t)rig_leader();
-	rig_request(leader, WIRE_GET, 3, 1, NULL, (struct op_ts) { 0, 0 });
-	rig_run(5);
-	assert_int_equal(rig.results, 1);
-	assert_int_equal(rig.result.status, STATUS_NOT_FOUND);
-	rig_cut(leader, (uint8_t)((leader + 1) % 3), true);
-	rig_cut(leader, (uint8_t)((leader + 2) % 3), true);
-	rig_request(leader, WIRE_GET, 3, 2, NULL, (struct op_ts) { 0, 0 });
-	rig_run(5);
-	assert_int_equal(rig.results, 1);
-	rig_heal();
-	rig_run(200);
-	assert_int_equal(rig.results, 2);
-	rig_end();
-	rig_adjust = NULL;
-}
-
 /* What the view service is told of: nobody is free to go who may still be counted on. */
 static void says_who_counts(void **state)
 {
@@ -952,7 +921,6 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(elects_and_serves),
-		cmocka_unit_test(reads_wait_for_a_majority),
 		cmocka_unit_test(says_who_counts),
 		cmocka_unit_test(old_conf_is_no_word),
 		cmocka_unit_test(new_leader_knows_little),
