@@ -213,6 +213,20 @@ static void on_chunk(struct paxos *s, struct paxos_peer *p, const struct message
 	s->fetch.digest = s->fetch.bytes = 0;
 }
 
+static void note_state(struct paxos *s, struct paxos_peer *p, const struct message *m)
+{
+	bool unsaved = m->flags & MESSAGE_UNSAVED;
+
+	if (m->instance == p->state_instance && unsaved == p->unsaved &&
+	    memcmp(&m->state, &p->state, sizeof(p->state)) == 0)
+		return;
+	p->state = m->state;
+	p->unsaved = unsaved;
+	p->state_instance = m->instance;
+	p->since_ns = s->peer_changed_ns = s->now_ns;
+	s->busy_until_ns = s->now_ns + PAXOS_HEARTBEAT_NS;
+}
+
 void paxos_receive(struct paxos *s, uint8_t from, const struct key_mail *mail)
 {
 	struct paxos_peer *p = &s->peer[from];
@@ -233,11 +247,10 @@ void paxos_receive(struct paxos *s, uint8_t from, const struct key_mail *mail)
 	/* Only a recent echo shows that the message is not a replay. */
 	if (m.echo_instance != s->instance || s->now_ns - m.echo_stamp >= PAXOS_LEASE_NS)
 		return;
-	p->state = m.state;
+	note_state(s, p, &m);
 	p->echo_ns = m.echo_stamp;
 	p->heard_ns = s->now_ns;
 	p->speaks = true;
-	p->unsaved = m.flags & MESSAGE_UNSAVED;
 	p->has_forgotten = m.flags & MESSAGE_FORGOTTEN;
 	p->wants = m.wanted_digest == s->own.digest && m.wanted_offset < s->own.text_bytes;
 	p->wanted_offset = m.wanted_offset;
@@ -280,13 +293,18 @@ bool paxos_output(struct paxos *s, uint8_t to, struct key_mail *ret_mail)
 			     .state = s->own,
 			     .from = s->node,
 			     .to = to };
+	/* See is_simultaneous_quorum. */
+	bool must_repeat_vote = p->echo_ns < max_u64(s->peer_changed_ns, s->changed_ns);
 	uint32_t bytes;
 
+	p->due |= must_repeat_vote && p->sent_ns < s->peer_changed_ns;
 	if (!(s->cluster.peers >> to & 1) || (!p->due && s->now_ns - p->sent_ns < interval_ns))
 		return false;
 	p->due = false;
 	p->sent_ns = s->now_ns;
-	m.flags = (s->unsaved ? MESSAGE_UNSAVED : 0) | (is_heard(s, to) ? 0 : MESSAGE_ASK);
+	m.flags = s->unsaved ? MESSAGE_UNSAVED : 0;
+	if (must_repeat_vote || !is_heard(s, to))
+		m.flags |= MESSAGE_ASK;
 	if (s->has_forgotten)
 		m.flags |= MESSAGE_FORGOTTEN | MESSAGE_UNSAVED;
 	if (to == s->fetch.from) {
@@ -376,6 +394,37 @@ static uint32_t votes_for(const struct paxos *s, uint64_t ballot, bool accepted)
 	return nodes;
 }
 
+static uint64_t voted_ns(const struct paxos *s, uint8_t n)
+{
+	return n == s->node ? s->changed_ns : s->peer[n].since_ns;
+}
+
+/* Returns true if the node had cast its vote by at_ns, and repeated it afterwards. */
+static bool held_vote(const struct paxos *s, uint8_t n, uint64_t at_ns)
+{
+	return voted_ns(s, n) <= at_ns && (n == s->node || at_ns <= s->peer[n].echo_ns);
+}
+
+/*
+ * Returns true if a majority held its votes at one instant. A voter whose disk is restored after
+ * that instant relearns its vote from another member of the majority. Times are used only to order
+ * this node's own steps, so the rule holds even if a clock stops. The nodes in `assumed` count
+ * without a message.
+ */
+static bool is_simultaneous_quorum(const struct paxos *s, uint32_t votes, uint32_t assumed)
+{
+	for (uint8_t last = 0; last < NODES_MAX; last++) {
+		uint32_t nodes = assumed;
+
+		for (uint8_t n = 0; n < NODES_MAX; n++)
+			if ((votes >> n & 1) && held_vote(s, n, voted_ns(s, last)))
+				nodes |= 1u << n;
+		if (paxos_is_quorum(s, nodes))
+			return true;
+	}
+	return false;
+}
+
 uint64_t paxos_next_ballot(const struct paxos *s)
 {
 	return ((s->own.promised >> NODE_BITS) + 1) << NODE_BITS | s->node;
@@ -389,7 +438,7 @@ bool paxos_run_round(struct paxos *s, bool proposal)
 		return false;
 	if (s->ballot != 0 && s->ballot == s->own.promised && s->ballot > s->own.accepted) {
 		/* A majority must have promised, and hold no newer text than this node. */
-		if (s->unsaved || !paxos_is_quorum(s, votes_for(s, s->ballot, false)))
+		if (s->unsaved || !is_simultaneous_quorum(s, votes_for(s, s->ballot, false), 0))
 			return false;
 		paxos_accept(s, s->ballot);
 		return proposal;
@@ -443,11 +492,13 @@ static void renew_lease(struct paxos *s, uint32_t confirming)
 
 void paxos_conclude(struct paxos *s, uint32_t voting, uint32_t confirming)
 {
-	uint32_t votes = votes_for(s, s->own.accepted, true) | voting;
+	uint32_t votes = votes_for(s, s->own.accepted, true);
 
-	if (s->has_forgotten)
+	if (s->has_forgotten) {
 		votes &= ~(1u << s->node);
-	if (!s->committed && s->own.accepted != 0 && paxos_is_quorum(s, votes)) {
+		voting &= ~(1u << s->node);
+	}
+	if (!s->committed && s->own.accepted != 0 && is_simultaneous_quorum(s, votes, voting)) {
 		s->committed = true;
 		s->commit_ns = s->now_ns;
 	}

@@ -37,6 +37,8 @@ struct paxos_peer {
 	struct paxos_acceptor state;
 	uint64_t instance, stamp; /* of its latest message, to be echoed */
 	uint64_t echo_ns;	  /* `state` is from no earlier than this */
+	uint64_t since_ns;	  /* when that process first reported `state` and `unsaved` */
+	uint64_t state_instance;  /* the process that reported them */
 	uint64_t confirmed_ns;	  /* it had no newer revision at that time */
 	uint64_t heard_ns, sent_ns;
 	uint32_t wanted_offset;
@@ -80,6 +82,7 @@ struct paxos {
 	struct paxos_peer peer[NODES_MAX];
 	uint64_t ballot;		/* of this node's latest round */
 	uint64_t round_ns;		/* earliest time for the next round */
+	uint64_t peer_changed_ns;	/* the latest since_ns of any peer */
 	uint64_t changed_ns, commit_ns; /* when `own` last changed, and `committed` was set */
 	struct {
 		uint64_t digest; /* 0: nothing is being fetched */

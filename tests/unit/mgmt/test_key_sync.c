@@ -207,6 +207,8 @@ static struct node {
 	struct key_mail inbox[NODES], replay[NODES];
 	uint16_t editing; /* the client that `file` adds or removes, or 0 */
 	uint32_t paused;  /* for this many ticks */
+	uint64_t lag_ns;  /* how long its clock has stood still */
+	uint8_t cut;	  /* bitmap of the peers that its messages do not reach */
 	bool side, disk_full;
 	uint8_t old_voters; /* if not 0, the voters in the stale log of its view service */
 } node[NODES];
@@ -290,7 +292,7 @@ static void step(uint8_t n)
 		cluster.voters = x->old_voters;
 		cluster.may_be_outdated = true;
 	}
-	key_sync_begin(&x->sync, &cluster, now_ns);
+	key_sync_begin(&x->sync, &cluster, now_ns - x->lag_ns);
 	for (uint8_t from = 0; from < node_count; from++) {
 		if (loss_percent != 0 && below(200) == 0)
 			paxos_receive(&x->sync.paxos, from, &x->replay[from]);
@@ -311,7 +313,7 @@ static void step(uint8_t n)
 		if (!paxos_output(&x->sync.paxos, to, &mail))
 			continue;
 		assert_null(memmem(mail.data, mail.bytes, "secret", 6));
-		if (node[to].side == x->side && below(100) >= loss_percent)
+		if (node[to].side == x->side && !(x->cut >> to & 1) && below(100) >= loss_percent)
 			node[to].inbox[n] = mail;
 	}
 	if (x->editing)
@@ -323,7 +325,7 @@ static void check(const struct key_sync *s)
 {
 	bool present[PRINCIPALS] = { 0 };
 
-	if (now_ns >= s->paxos.current_until_ns)
+	if (now_ns - node[s->paxos.node].lag_ns >= s->paxos.current_until_ns)
 		return;
 	for (uint32_t i = 0; i < s->keys.client_count; i++)
 		present[s->keys.client[i].credential.principal] = true;
@@ -669,6 +671,48 @@ static void stale_disk_relearns_from_every_majority(void **state)
 	}
 }
 
+/* Node 2 promises node 4's ballot, forgets that, and then helps node 0 to commit a lower one. */
+static void forgotten_promise_completes_no_round(void **state)
+{
+	uint64_t paused_ns;
+
+	(void)state;
+	start(5, 1);
+	run(4 * SECOND);
+	take_copy(2);
+	node[4].cut = (uint8_t) ~(1u << 2);
+	node[2].cut = (uint8_t) ~(1u << 4);
+	begin_edit(&node[4], next_client++);
+	run(SECOND / 5);
+	assert_int_equal(node[4].sync.paxos.peer[2].state.promised, node[4].sync.paxos.ballot);
+
+	paused_ns = now_ns;
+	node[4].paused = UINT32_MAX;
+	node[4].side = true;
+	node[4].sync.paxos.current_until_ns = 0; /* this test is not about the lease */
+	node[2].cut = 0;
+	memset(node[2].inbox, 0, sizeof(node[2].inbox));
+	restore_copy(2);
+	run(SECOND);
+	assert_false(node[2].sync.paxos.has_forgotten);
+	node[1].side = true;
+	begin_edit(&node[0], 1);
+	run(5 * SECOND);
+	assert_int_equal(client[1], REMOVED);
+	assert_true(node[0].sync.paxos.own.accepted < node[4].sync.paxos.ballot);
+
+	/* The proposer resumes without noticing its pause, and reaches only node 1. */
+	client[1] = IN_DOUBT;
+	node[4].lag_ns = now_ns - paused_ns;
+	node[4].paused = node[4].cut = 0;
+	run(SECOND / 2);
+	assert_int_equal(node[1].sync.paxos.own.promised, node[4].sync.paxos.ballot);
+	node[1].side = node[4].side = false;
+	run(6 * SECOND);
+	for (uint8_t n = 0; n < node_count; n++)
+		assert_null(keyring_find(&node[n].sync.keys, 1));
+}
+
 static void stale_disk_relearns_among_keyless_peers(void **state)
 {
 	(void)state;
@@ -729,6 +773,7 @@ int main(void)
 		cmocka_unit_test_setup(stale_disk_does_not_count_its_own_vote, setup),
 		cmocka_unit_test_setup(stale_voters_prove_nothing, setup),
 		cmocka_unit_test_setup(stale_disk_relearns_from_every_majority, setup),
+		cmocka_unit_test_setup(forgotten_promise_completes_no_round, setup),
 		cmocka_unit_test_setup(stale_disk_relearns_among_keyless_peers, setup),
 		cmocka_unit_test_setup(new_cluster_has_nothing_to_relearn, setup),
 	};
