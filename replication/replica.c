@@ -10,8 +10,8 @@
 #include "replication/hermes/hermes_shard.h"
 #include "replication/membership/membership.h"
 #include "replication/raft_shard/raft_shard.h"
-#include "replication/raft_shard/sharing.h"
 #include "replication/raft_shard/recover.h"
+#include "replication/raft_shard/sharing.h"
 #include "replication/replica_inspect.h"
 #include "replication/replica_storage.h"
 #include "replication/replica_tail.h"
@@ -433,6 +433,7 @@ void replica_clocks_bound(const struct replica *r, uint64_t at_ns, uint64_t now_
 uint16_t replica_clocks(struct replica *r, uint64_t now_ns, uint8_t *out, uint32_t *ret_news)
 {
 	*ret_news = r->clocks.revision;
+	deadlines_update_writers(r, now_ns);
 	return clocks_pack(&r->clocks, 0, now_ns, out);
 }
 

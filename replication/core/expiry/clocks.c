@@ -11,10 +11,10 @@
  * Return a lower bound of a clock's reading. Any clock but this process's own is slowed by twice
  * the drift, because it may run slow while the local clock runs fast.
  */
-static uint64_t reading_ns(const struct clocks *c, uint8_t node, const struct steady_clock *s,
-			   uint64_t now_ns)
+static uint64_t extrapolate_ns(const struct clocks *c, uint8_t node, const struct steady_clock *s,
+			       uint64_t since_ns, uint64_t now_ns)
 {
-	uint64_t passed = c->base_ns != 0 && now_ns > c->base_ns ? now_ns - c->base_ns : 0;
+	uint64_t passed = since_ns != 0 && now_ns > since_ns ? now_ns - since_ns : 0;
 	uint64_t ppm = node == c->node && s->generation == c->generation
 			       ? 0
 			       : min_u64(2 * c->drift_ppm, PPM);
@@ -23,12 +23,47 @@ static uint64_t reading_ns(const struct clocks *c, uint8_t node, const struct st
 	return min_u64(s->ns + passed, DEADLINE_MS_MAX * NSEC_PER_MSEC);
 }
 
+static bool is_held(const struct clocks *c, uint8_t node, const struct steady_clock *s)
+{
+	return (c->held >> node & 1) && s == c->steady[node];
+}
+
+/* Return a bound that is valid for every TTL on this clock, including those that are yet to be set.
+ */
+static uint64_t reading_ns(const struct clocks *c, uint8_t node, const struct steady_clock *s,
+			   uint64_t now_ns)
+{
+	return is_held(c, node, s) ? s->ns : extrapolate_ns(c, node, s, c->base_ns, now_ns);
+}
+
+/* Return a bound that is valid only for the TTLs that were set before the node's last report. */
+static uint64_t since_report_ns(const struct clocks *c, uint8_t node, const struct steady_clock *s,
+				uint64_t now_ns)
+{
+	const struct steady_clock *reported = &c->reported_clock[node];
+
+	if (!is_held(c, node, s) || reported->generation != s->generation)
+		return 0;
+	return extrapolate_ns(c, node, reported, c->reported_ns[node], now_ns);
+}
+
 static void advance(struct clocks *c, uint64_t now_ns)
 {
 	for (uint8_t n = 0; n < NODES_MAX; n++)
 		for (uint32_t i = 0; i < CLOCKS_PER_NODE && c->steady[n][i].generation != 0; i++)
 			c->steady[n][i].ns = reading_ns(c, n, &c->steady[n][i], now_ns);
 	c->base_ns = max_u64(c->base_ns, now_ns);
+}
+
+void clocks_set_writers(struct clocks *c, uint8_t writers, uint64_t now_ns)
+{
+	uint8_t held = writers & (uint8_t) ~(c->unstoppable | 1u << c->node);
+
+	if (held == c->held)
+		return;
+	c->held |= held; /* the change may have happened at any time since the last call */
+	advance(c, now_ns);
+	c->held = held;
 }
 
 /* Return true if the newer clock measures every TTL that the older one does, and as closely. */
@@ -106,6 +141,18 @@ struct deadline clocks_begin(struct clocks *c, uint64_t ms, uint64_t now_ns)
 				   .clock = writer_make(c->node, c->generation) };
 }
 
+/* Return the best bound of one of the writer's clocks that is valid for this TTL. */
+static uint64_t reading_for_ns(const struct clocks *c, const struct deadline *d,
+			       const struct steady_clock *s, uint64_t now_ns)
+{
+	uint8_t node = writer_node(d->clock);
+	uint64_t ns = reading_ns(c, node, s, now_ns);
+	bool precedes_report = writer_incarnation(d->clock) < s->generation ||
+			       d->began_ms < c->reported_clock[node].ns / NSEC_PER_MSEC;
+
+	return precedes_report ? max_u64(ns, since_report_ns(c, node, s, now_ns)) : ns;
+}
+
 int64_t clocks_left_ms(struct clocks *c, const struct deadline *d, uint64_t now_ns)
 {
 	uint8_t node = writer_node(d->clock);
@@ -117,7 +164,7 @@ int64_t clocks_left_ms(struct clocks *c, const struct deadline *d, uint64_t now_
 
 	for (uint32_t i = 0; i < CLOCKS_PER_NODE && s[i].generation >= max_u32(generation, 1);
 	     i++) {
-		int64_t now_ms = (int64_t)(reading_ns(c, node, &s[i], now_ns) / NSEC_PER_MSEC);
+		int64_t now_ms = (int64_t)(reading_for_ns(c, d, &s[i], now_ns) / NSEC_PER_MSEC);
 		uint32_t back = s[i].generation - generation;
 		bool continued = back >= LINEAGE_MAX || (s[i].lineage >> back & 1);
 
@@ -145,7 +192,9 @@ void clocks_bound(const struct clocks *c, uint64_t at_ns, struct clocks_bound *r
 		const struct steady_clock *s = c->steady[n];
 
 		for (uint32_t i = 0; i < CLOCKS_PER_NODE && s[i].generation != 0; i++) {
-			uint64_t ms = reading_ns(c, n, &s[i], at_ns) / NSEC_PER_MSEC;
+			uint64_t ns = max_u64(extrapolate_ns(c, n, &s[i], c->base_ns, at_ns),
+					      since_report_ns(c, n, &s[i], at_ns));
+			uint64_t ms = ns / NSEC_PER_MSEC;
 
 			ret->steady[n][i] =
 				(struct steady_bound) { s[i].generation, ms,
@@ -256,11 +305,17 @@ bool clocks_merge(struct clocks *c, uint8_t from, const uint8_t *in, uint32_t by
 	if (!is_well_formed(in, bytes))
 		return false;
 	advance(c, now_ns);
-	for (uint32_t at = CLOCKS_HEAD_BYTES; at < bytes; at += CLOCKS_ONE_BYTES)
-		learn(c, writer_node(load_u32(in + at)),
-		      &(struct steady_clock) { writer_incarnation(load_u32(in + at)),
-					       load_u64(in + at + 4), load_u64(in + at + 12),
-					       load_u64(in + at + 20) });
+	c->reported_clock[from].generation = 0;
+	for (uint32_t at = CLOCKS_HEAD_BYTES; at < bytes; at += CLOCKS_ONE_BYTES) {
+		uint8_t node = writer_node(load_u32(in + at));
+		struct steady_clock s = { writer_incarnation(load_u32(in + at)),
+					  load_u64(in + at + 4), load_u64(in + at + 12),
+					  load_u64(in + at + 20) };
+
+		learn(c, node, &s);
+		if (node == from && s.generation > c->reported_clock[from].generation)
+			c->reported_clock[from] = s;
+	}
 	c->reported |= (uint8_t)(1u << from);
 	c->reported_ns[from] = now_ns;
 	c->wall_offset_ms[from] = (int64_t)load_u64(in) - (int64_t)(now_ns / NSEC_PER_MSEC) - 1;

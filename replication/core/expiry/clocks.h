@@ -14,6 +14,10 @@
  * The new clock is a lower bound of the generation it resumed and of all that this one resumed,
  * which form its lineage. Any other earlier generation is known only to have ended before it
  * started.
+ *
+ * A virtual machine's clock may stop, and its node may set further TTLs when it resumes. A bound
+ * that had advanced meanwhile would shorten those TTLs. While such a node can commit updates, its
+ * clock is therefore *held*: the bound rises only to readings that the clock has really shown.
  */
 #ifndef CAIRN_REPLICATION_CORE_EXPIRY_CLOCKS_H
 #define CAIRN_REPLICATION_CORE_EXPIRY_CLOCKS_H
@@ -51,12 +55,19 @@ struct clocks {
 	uint8_t reported;		   /* bitmap of the nodes that have reported their clocks */
 	uint64_t reported_ns[NODES_MAX];   /* local time of each node's last report */
 	int64_t wall_offset_ms[NODES_MAX]; /* each node's wall clock minus local time */
+	struct steady_clock reported_clock[NODES_MAX]; /* each node's own clock in that report */
+	uint8_t unstoppable; /* bitmap of the nodes that have reported that their clock never stops
+			      */
+	uint8_t held;	     /* bitmap of the nodes whose newest clock is held */
 };
 
 /*
  * now_ns is local monotonic time, read after the data being passed in was received. It is 0 during
  * log recovery.
  */
+
+/* Set the nodes that may still commit new TTLs. Those whose clock can stop are held. */
+void clocks_set_writers(struct clocks *c, uint8_t writers, uint64_t now_ns);
 
 /* Return the expiry for a TTL of ms that starts now, on this node's clock. */
 struct deadline clocks_begin(struct clocks *c, uint64_t ms, uint64_t now_ns);

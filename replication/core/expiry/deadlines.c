@@ -6,6 +6,8 @@
 
 #define WALL_ROUNDED_MS 2   /* maximum rounding lag of own_wall_ms() */
 #define WALL_AGREES_MS	100 /* a clock further ahead of the majority is considered wrong */
+#define REPORT_NS	(3 * NSEC_PER_MSEC) /* a held clock is reported this soon after a new TTL */
+#define CLOCKS_MAY_STOP 1u		    /* in ts.writer of WIRE_CLOCKS */
 
 /* Return the nodes that report wall clocks. Witnesses do so only with the Raft engine. */
 static uint8_t present(const struct replica *r)
@@ -38,6 +40,26 @@ uint64_t deadlines_wall_ms(const struct replica *r, uint64_t now_ns)
 	return majority_ms != 0 ? majority_ms : own_wall_ms(r, now_ns);
 }
 
+/*
+ * A node that has left the view needs a new incarnation, and thus a new clock, before it commits
+ * again. A Raft leader is the exception until it has a successor.
+ */
+void deadlines_update_writers(struct replica *r, uint64_t now_ns)
+{
+	bool is_unknown = r->view.epoch == 0 || (r->config.engine != 0 && !r->linked);
+
+	clocks_set_writers(&r->clocks, is_unknown ? UINT8_MAX : r->view.members, now_ns);
+}
+
+struct deadline deadlines_begin(struct replica *r, uint64_t ms, uint64_t now_ns)
+{
+	/* Peers do not count this TTL down until they have a later reading of a held clock. */
+	for (uint8_t n = 0; r->config.confirm_reads && n < r->config.node_count; n++)
+		r->peers[n].hello_ns = min_u64(r->peers[n].hello_ns, now_ns + REPORT_NS);
+	deadlines_update_writers(r, now_ns);
+	return clocks_begin(&r->clocks, ms, now_ns);
+}
+
 static int64_t left_by_clock_ms(struct replica *r, struct value v, uint64_t now_ns)
 {
 	struct deadline d;
@@ -45,8 +67,10 @@ static int64_t left_by_clock_ms(struct replica *r, struct value v, uint64_t now_
 
 	if (!value_deadline(v, &d))
 		return INT64_MAX;
-	if (d.clock != 0)
+	if (d.clock != 0) {
+		deadlines_update_writers(r, now_ns);
 		return clocks_left_ms(&r->clocks, &d, now_ns);
+	}
 	if (lease_is_mark(d.due_ms))
 		return (int64_t)d.due_ms;
 	/* Count absent nodes too, or a sole survivor would be a majority by itself. */
@@ -100,12 +124,14 @@ void deadlines_send_clocks(struct replica *r, uint8_t to, struct actions *a)
 	to &= replica_introduced(r);
 	if (to == 0 || !r->limits.has_wall)
 		return;
+	deadlines_update_writers(r, r->now_ns);
 	bytes = clocks_pack(&r->clocks, own_wall_ms(r, r->now_ns), r->now_ns, r->packed_clocks);
 	for (; to != 0 && actions_room(a); to &= to - 1) {
 		uint8_t node = (uint8_t)__builtin_ctz(to);
 		struct wire_message *m = replica_send(r, a, replica_bit(node), WIRE_CLOCKS);
 
 		m->ts.version = replica_mark(r, r->now_ns);
+		m->ts.writer = r->config.confirm_reads ? CLOCKS_MAY_STOP : 0;
 		m->id = r->marks[node].received;
 		m->value = r->packed_clocks;
 		m->value_bytes = bytes;
@@ -122,6 +148,10 @@ void deadlines_on_clocks(struct replica *r, const struct event *ev)
 		return;
 	}
 	mark_history_add(&r->marks[h->from], (struct mark_echo) { m->ts.version, m->id });
+	r->clocks.unstoppable &= (uint8_t)~replica_bit(h->from);
+	if (!(m->ts.writer & CLOCKS_MAY_STOP))
+		r->clocks.unstoppable |= replica_bit(h->from);
+	deadlines_update_writers(r, r->now_ns);
 	if (!clocks_merge(&r->clocks, h->from, m->value, m->value_bytes, r->now_ns))
 		r->counters.bad_request++;
 }

@@ -194,6 +194,26 @@ static void who_asks_finds_it_gone(void **state)
 	end();
 }
 
+/* Peers hold the clock of a virtual machine, and must not wait for its next periodic report. */
+static void a_virtual_machine_reports_its_clock_after_a_ttl(void **state)
+{
+	begin(state);
+	for (uint8_t n = 0; n < RIG_NODES; n++) {
+		struct replica *r = worker_replica(rig.node[n].worker, 0);
+
+		r->config.hello_ns = 1000 * MS;
+		r->silent_ns = 10 * r->config.hello_ns;
+		r->config.confirm_reads = n == 0;
+	}
+	rig_turn(100 * MS);
+	assert_int_equal(worker_replica(rig.node[1].worker, 0)->clocks.held, 1);
+	assert_int_equal(put_for("k", EDIT_IN, 5), STATUS_OK);
+	rig_turn(7 * MS);
+	server = 1;
+	assert_int_equal(get("k"), STATUS_NOT_FOUND);
+	end();
+}
+
 static void what_nobody_asks_for_goes_too(void **state)
 {
 	begin(state);
@@ -601,6 +621,7 @@ int main(void)
 #define BOTH(test) cmocka_unit_test(test), cmocka_unit_test_prestate(test, &raft)
 	const struct CMUnitTest tests[] = {
 		BOTH(who_asks_finds_it_gone),
+		cmocka_unit_test(a_virtual_machine_reports_its_clock_after_a_ttl),
 		BOTH(what_nobody_asks_for_goes_too),
 		BOTH(concurrent_expiry_counts_once),
 		BOTH(the_sweep_visits_only_due_keys),

@@ -52,6 +52,35 @@ static void a_fast_node_does_not_get_ahead(void **state)
 	assert_true(clocks_left_ms(&slow, &d, S + day - day / DRIFT) >= 10000);
 }
 
+/* The node is paused for a minute, and sets a TTL in the same millisecond of its own clock. */
+static void a_stopped_clock_shortens_no_later_ttl(void **state)
+{
+	struct clocks paused = clocks_of(0, 1), peer = clocks_of(1, 1);
+	struct deadline before = clocks_begin(&paused, 10000, S), after;
+
+	(void)state;
+	clocks_set_writers(&peer, 3, S);
+	tell(&paused, 2 * S, &peer, 2 * S, 0);
+	after = clocks_begin(&paused, 10000, 2 * S);
+	assert_true(clocks_left_ms(&peer, &before, 62 * S) <= 0);
+	assert_true(clocks_left_ms(&peer, &after, 62 * S) >= 10000);
+	tell(&peer, 62 * S, &paused, 2 * S, 0);
+	assert_true(clocks_left_ms(&paused, &after, 2 * S) >= 10000);
+}
+
+static void a_held_clock_runs_on_after_its_node_has_left(void **state)
+{
+	struct clocks dead = clocks_of(0, 1), peer = clocks_of(1, 1);
+	struct deadline d = clocks_begin(&dead, 10000, S);
+
+	(void)state;
+	clocks_set_writers(&peer, 3, S);
+	assert_true(clocks_left_ms(&peer, &d, S) >= 10000);
+	clocks_set_writers(&peer, 2, 20 * S);
+	assert_true(clocks_left_ms(&peer, &d, 30 * S) > 0);
+	assert_true(clocks_left_ms(&peer, &d, 30 * S + 30 * MS) <= 0);
+}
+
 /* A month is a month, though the node that began it starts again every day. */
 static void lives_go_on_from_each_other(void **state)
 {
@@ -202,6 +231,8 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(its_own_node_is_on_time),
 		cmocka_unit_test(a_fast_node_does_not_get_ahead),
+		cmocka_unit_test(a_stopped_clock_shortens_no_later_ttl),
+		cmocka_unit_test(a_held_clock_runs_on_after_its_node_has_left),
 		cmocka_unit_test(lives_go_on_from_each_other),
 		cmocka_unit_test(a_life_outside_the_lineage_begins_anew),
 		cmocka_unit_test(unannounced_clocks_keep_elapsed_time),
