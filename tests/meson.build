@@ -365,6 +365,7 @@ unit_tests = [
   {'name': 'redis_services', 'deps': redis_rig_dep},
   {'name': 'redis_cluster', 'deps': redis_rig_dep},
   {'name': 'redis_runs', 'deps': redis_rig_dep},
+  {'name': 'redis_paused', 'deps': redis_rig_dep},
   {'name': 'redis_roster', 'deps': redis_rig_dep},
   {'name': 'redis_faults', 'deps': redis_rig_dep},
   {'name': 'redis_random', 'deps': redis_rig_dep},

@@ -142,7 +142,7 @@ mutant_rigs += executable('cairn-gateway-sim-mutants', 'mutant_main.c', gateway_
   link_args: [gateway_sim_link_args, '-Wl,--wrap=main'], c_args: '-DCAIRN_MUTANTS',
   link_whole: rig_libs['service'], dependencies: gateway_sim_deps, include_directories: root)
 foreach name : ['redis', 'redis_atomic', 'redis_keyspace', 'redis_roster', 'redis_random',
-    'redis_runs']
+    'redis_runs', 'redis_paused']
   mutant_rigs += executable('test_' + name + '_mutants', 'mutant_main.c', '../unit/must.c',
     unit_sources[name], mutant_sources.process(redis_patched_sources, preserve_path_from: repo_dir),
     link_args: '-Wl,--wrap=main', c_args: ['-DCAIRN_MUTANTS', '-DSOURCE_ROOT="' + repo_dir + '"'],

@@ -96,9 +96,7 @@ void gateway_run(struct gateway *g)
 {
 	g->memory.share = g->memory.limit / 8 / max_u32(g->connection_count, 1);
 	alarm_run(&g->alarms);
-	/* Subscribers send no commands that would trigger a refresh. */
-	if (bus_needs_lease(&g->pubsub.bus))
-		acl_refresh(g);
+	acl_refresh_for_bus(g);
 	list_join(&g->ready, &g->later);
 	direct_wake(g);
 	do {

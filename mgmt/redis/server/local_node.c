@@ -9,6 +9,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "mgmt/common/config_reads.h"
 #include "mgmt/common/ctl_proto.h"
 #include "mgmt/redis/server/local_space.h"
 
@@ -134,6 +135,15 @@ void local_node_endpoints(struct local_node *n, struct endpoint ret_endpoint[NOD
 	}
 }
 
+/* Where the clock may stop, only a lease that was requested after since_ns proves anything. */
+static bool was_member_after(const struct local_node *n, uint64_t since_ns)
+{
+	uint64_t lease_end_ns = n->status.updated_ns + n->status.lease_left_ns;
+
+	return !config_confirms_reads(n->config) ||
+	       lease_end_ns > since_ns + n->config->timers_lease_us * NSEC_PER_USEC;
+}
+
 /*
  * With the Hermes engine, every member stores every write. A member that holds a lease took part in
  * all earlier writes, so its view is at least as new as theirs and gives the replica count. In
@@ -144,7 +154,8 @@ struct backend_facts local_node_facts(struct local_node *n, uint64_t since_ns, u
 	const struct control_status *s = &n->status;
 
 	read_status(n);
-	bool is_fresh = s->updated_ns > since_ns && now_ns < s->updated_ns + s->lease_left_ns;
+	bool is_fresh = s->updated_ns > since_ns && now_ns < s->updated_ns + s->lease_left_ns &&
+			was_member_after(n, since_ns);
 	bool is_running = n->pid != 0 && now_ns < s->updated_ns + SILENT_NS;
 	bool is_member = s->installed.members >> n->config->node_id & 1;
 	struct backend_facts facts = {

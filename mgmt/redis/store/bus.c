@@ -8,6 +8,8 @@
 #define COUNTER	    LAYOUT_OWN "messages"
 #define BATCH_BYTES (256u << 10)
 #define KEPT_MS	    5000
+/* An empty batch must still be there when a publisher resumes from a pause. */
+#define EMPTY_KEPT_MS (30 * 24 * 3600 * MSEC_PER_SEC)
 /* No key expires sooner, despite clock drift. */
 #define SAFE_NS ((KEPT_MS - 100) * NSEC_PER_MSEC)
 
@@ -243,8 +245,10 @@ static void set_watching(struct bus *b, bool wanted)
 static void round_over(struct bus *b, enum outcome outcome)
 {
 	b->receive.outcome = outcome;
-	if (outcome == OUTCOME_OK)
+	if (outcome == OUTCOME_OK) {
 		b->receive.complete_ns = b->receive.asked_ns;
+		b->receive.witness = b->receive.asked_witness;
+	}
 	bus_complete(&b->receive.taken, outcome);
 	b->receive.busy = false;
 	b->receive.follows &= b->listens;
@@ -263,7 +267,7 @@ static size_t fetch_run(struct job *j, struct item *item)
 	buffer_add(&p->batch, item_value(item));
 	p->found = item_exists(item, true);
 	if (!p->found && now_ns(p->bus) - p->bus->receive.counted_ns > GAP_NS)
-		item_set(item, ITEM_STRING, text_of(""), item_in(KEPT_MS));
+		item_set(item, ITEM_STRING, text_of(""), item_in(EMPTY_KEPT_MS));
 	return 0;
 }
 
@@ -330,14 +334,48 @@ static bool deliver(struct bus *b)
 		}
 		if (!p->found && !p->job.wrote)
 			return false;
+		b->receive.doubts_gap =
+			p->batch.bytes == 0 && backend_clock_may_stop(b->queues->backend);
+		if (b->receive.doubts_gap)
+			return false;
 		deliver_batch(b, buffer_text(&p->batch));
 		b->receive.delivered_ns = now_ns(b);
 		b->receive.last++;
+		if (p->batch.bytes != 0)
+			b->receive.delivered = b->receive.last;
 	}
 	return true;
 }
 
 static void fetch(struct bus *b);
+
+/*
+ * A gateway whose clock may stop cannot know whether it is late. The witness is older than the
+ * missing batch. If the witness has much of its TTL left, that batch cannot have expired.
+ */
+static size_t witness_run(struct job *j, struct item *item)
+{
+	struct bus *b = CONTAINER(j, struct bus, receive.job);
+	int64_t left_ms = item_left_ms(item, b->queues->alarms->unix_us / USEC_PER_MSEC);
+
+	b->receive.is_witness_young = item_value(item).bytes != 0 && left_ms >= KEPT_MS / 2;
+	return 0;
+}
+
+static void witness_done(struct job *j, enum outcome outcome)
+{
+	struct bus *b = CONTAINER(j, struct bus, receive.job);
+
+	if (outcome != OUTCOME_OK) {
+		round_over(b, outcome);
+		return;
+	}
+	if (b->receive.is_witness_young)
+		b->receive.last++;
+	else
+		skip(b);
+	fetch(b);
+}
 
 static void fetch_done(struct job *j, enum outcome outcome)
 {
@@ -359,6 +397,9 @@ static void fetch_done(struct job *j, enum outcome outcome)
 		round_over(b, b->receive.outcome);
 	} else if (continues) {
 		fetch(b);
+	} else if (b->receive.doubts_gap) {
+		b->receive.job = (struct job) { .run = witness_run, .done = witness_done };
+		add_at(b, b->receive.witness, &b->receive.job);
 	} else {
 		alarm_set(b->queues->alarms, &b->receive.alarm, OFTEN_NS);
 	}
@@ -367,7 +408,7 @@ static void fetch_done(struct job *j, enum outcome outcome)
 static void fetch(struct bus *b)
 {
 	alarm_stop(&b->receive.alarm);
-	b->receive.awaits_lease = false;
+	b->receive.awaits_lease = b->receive.doubts_gap = false;
 	if (!b->listens)
 		b->receive.last = b->receive.counter;
 	if (b->receive.last == b->receive.counter) {
@@ -425,6 +466,7 @@ static void count(struct bus *b)
 	b->receive.busy = true;
 	b->watch.is_new = false;
 	b->receive.asked_ns = now_ns(b);
+	b->receive.asked_witness = b->receive.delivered;
 	b->receive.job = (struct job) { .run = count_run, .done = count_done };
 	queue_add_named(b->queues, text_of(COUNTER), &b->receive.job);
 }

@@ -77,6 +77,9 @@ struct bus {
 		uint64_t asked_ns, counted_ns; /* when the counter read started and ended */
 		uint64_t complete_ns; /* every batch numbered before this time has been delivered */
 		uint64_t delivered_ns;
+		/* The last nonempty batch delivered: now, by asked_ns and by complete_ns; or 0. */
+		int64_t delivered, asked_witness, witness;
+		bool is_witness_young, doubts_gap;
 	} receive;
 	struct {
 		struct backend_watcher watcher;
@@ -110,6 +113,13 @@ void bus_catch_up(struct bus *b, struct bus_waiter *w);
 static inline bool bus_needs_lease(const struct bus *b)
 {
 	return b->listens && b->receive.busy;
+}
+
+/* Return true if messages are waiting for that. */
+static inline bool bus_awaits_lease(const struct bus *b)
+{
+	return bus_needs_lease(b) && b->receive.awaits_lease &&
+	       b->receive.counted_ns >= b->trusted_ns;
 }
 
 /* bus_run() sends the waiting messages. bus_due_ns() returns when to call it, or UINT64_MAX. */

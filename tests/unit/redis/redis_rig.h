@@ -29,6 +29,9 @@ struct backend {
 	/* For tests to set. */
 	bool refuses_watch, delays_watch;
 	bool is_cut_off;
+	bool clock_may_stop;
+	bool is_paused; /* the gateway does not run, and its clock stands still */
+	uint64_t lag_ns;
 	uint32_t thread;		   /* takes effect with rig_restart() */
 	uint64_t delay_ns, large_delay_ns; /* of all operations, and of large ones unless urgent */
 };

@@ -53,6 +53,16 @@ static void is_silent(struct rig_client *client, uint64_t ms)
 
 /* ---- messages ---- */
 
+/* A gateway before 0.8.0 keeps an empty batch for only five seconds. */
+static void shorten_empty_batches(void)
+{
+	uint64_t latest_ms = (uint64_t)rig->gateway[1].alarms.unix_us / 1000 + 5000;
+
+	for (struct rig_key *k = rig->key; k < rig->key + rig->key_count; k++)
+		if (text_begins(buffer_text(&k->name), text_of(".redis/messages/")))
+			k->due_ms = min_u64(k->due_ms, latest_ms);
+}
+
 /* Delay each of a publisher's operations in turn, until the readers' empty batch has expired. */
 static void test_an_acknowledged_message_arrives(void **state)
 {
@@ -70,6 +80,8 @@ static void test_an_acknowledged_message_arrives(void **state)
 		rig->backend[0].delay_ns = 6500 * NSEC_PER_MSEC;
 		rig_run(rig, 20);
 		rig->backend[0].delay_ns = 0;
+		rig_run(rig, 500);
+		shorten_empty_batches();
 		struct text reply = rig_await(&a);
 
 		unknown += text_begins(reply, text_of("-UNKNOWN"));

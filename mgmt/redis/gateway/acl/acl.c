@@ -91,6 +91,7 @@ static void load_users(struct gateway *g, struct text lines)
 
 	if (a->users.count > 0 && text_equal(lines, buffer_text(&a->lines)))
 		return;
+	a->passed.barrier = 0;
 	a->lines.bytes = 0;
 	buffer_add(&a->lines, lines);
 	clear_users(a);
@@ -148,7 +149,10 @@ static void read_done(struct job *j, enum outcome outcome)
 	a->failed_ns = outcome == OUTCOME_OK ? 0 : g->alarms.now_ns;
 	if (outcome == OUTCOME_OK) {
 		a->asked_ns = a->reading_ns;
-		g->pubsub.bus.trusted_ns = a->asked_ns + ACL_LEASE_NS;
+		a->passed.read = a->reads;
+		g->pubsub.bus.trusted_ns =
+			a->asked_ns +
+			(backend_clock_may_stop(g->queues.backend) ? 1 : ACL_LEASE_NS);
 		load_users(g, buffer_text(&a->fresh));
 		g->settings.maxmemory = maxmemory_in(buffer_text(&a->fresh), NULL);
 	}
@@ -157,17 +161,88 @@ static void read_done(struct job *j, enum outcome outcome)
 	list_join(&g->ready, &a->waiting);
 }
 
-void acl_refresh(struct gateway *g)
+static void start_read(struct gateway *g)
 {
 	struct acl *a = &g->acl;
 
-	if (a->reading_ns != 0 ||
-	    (a->asked_ns != 0 && g->alarms.now_ns - a->asked_ns < ACL_LEASE_NS / 2))
+	if (a->reading_ns != 0)
 		return;
+	a->reads++;
 	a->reading_ns = g->alarms.now_ns;
 	a->job = (struct job) { .run = read_run, .done = read_done, .is_periodic = true };
 	/* All commands depend on this read, and a write of the ACL may stall until its timeout. */
 	queue_add_overtaking(&g->queues, text_of(ACL_KEY), &a->job);
+}
+
+void acl_refresh(struct gateway *g)
+{
+	if (g->acl.asked_ns == 0 || g->alarms.now_ns - g->acl.asked_ns >= ACL_LEASE_NS / 2)
+		start_read(g);
+}
+
+void acl_refresh_for_bus(struct gateway *g)
+{
+	if (bus_awaits_lease(&g->pubsub.bus))
+		start_read(g);
+	else if (bus_needs_lease(&g->pubsub.bus))
+		acl_refresh(g);
+}
+
+void acl_on_input(struct connection *c)
+{
+	struct gateway *g = c->gateway;
+
+	if (backend_clock_may_stop(g->queues.backend))
+		c->acl_check = (struct acl_check) { backend_next_barrier(g->queues.backend),
+						    g->acl.reads + 1 };
+}
+
+static bool is_checked(const struct connection *c)
+{
+	const struct acl_check *passed = &c->gateway->acl.passed;
+
+	return c->acl_check.read <= passed->read || c->acl_check.barrier <= passed->barrier;
+}
+
+/* Returns true if a direct read after that barrier finds the cached lines. */
+static bool matches_store(struct gateway *g, uint64_t barrier)
+{
+	struct text stored = text_of(ACL_KEY);
+	struct item item;
+
+	if (backend_read_direct(g->queues.backend, barrier, &stored, 1) != BACKEND_DIRECT_OK)
+		return false;
+	if (!stored.data)
+		return g->acl.lines.bytes == 0;
+	item_init(&item);
+	layout_decode(&item, stored);
+	return text_equal(item.value, buffer_text(&g->acl.lines));
+}
+
+/* Validates the cache for the connection's latest input, without relying on the clock. */
+static enum acl_state check(struct connection *c)
+{
+	struct gateway *g = c->gateway;
+	struct acl *a = &g->acl;
+	uint64_t barrier = c->acl_check.barrier;
+
+	if (backend_awaits_barrier(g->queues.backend, barrier, text_of(ACL_KEY))) {
+		list_add(&g->at_barrier, &c->turn);
+		return ACL_WAIT;
+	}
+	if (matches_store(g, barrier)) {
+		/* A node in every majority sends no barriers, so later input has the same number.
+		 */
+		if (barrier <= backend_ended_barrier(g->queues.backend))
+			a->passed.barrier = barrier;
+		c->acl_check.read = 0;
+		return ACL_CURRENT;
+	}
+	if (a->failed_ns >= c->received_ns)
+		return ACL_STALE;
+	start_read(g);
+	list_add(&a->waiting, &c->turn);
+	return ACL_WAIT;
 }
 
 enum acl_state acl_state(struct connection *c, bool must_wait)
@@ -179,7 +254,7 @@ enum acl_state acl_state(struct connection *c, bool must_wait)
 		return ACL_STALE;
 	acl_refresh(c->gateway);
 	if (a->asked_ns != 0 && c->received_ns < a->asked_ns + ACL_LEASE_NS)
-		return ACL_CURRENT;
+		return is_checked(c) || !must_wait ? ACL_CURRENT : check(c);
 	/* Without a cached ACL the reply would be LOADING, which only a recent failure justifies.
 	 */
 	must_wait |= a->asked_ns == 0 && c->received_ns >= a->failed_ns + ACL_LEASE_NS;
@@ -353,6 +428,7 @@ static void confirmed(struct alarm *t)
 	struct connection *c = CONTAINER(t, struct connection, alarm);
 
 	c->received_ns = c->gateway->alarms.now_ns; /* apply the new ACL to pipelined commands */
+	acl_on_input(c);
 	request_finish(c->waits, OUTCOME_OK);
 }
 

@@ -6,6 +6,9 @@
  * commands received within ACL_LEASE_NS of the start of the read. A change is acknowledged only
  * after the same interval, so every gateway applies the new rules to commands sent after that.
  *
+ * Where the clock may stop, the lease proves nothing. Each input then also waits for a check of the
+ * key that starts after the input has arrived. Normally that is a direct read after a barrier.
+ *
  * The line "maxmemory=BYTES" in the same key is the gateways' limit. It thereby shares the cache,
  * and can be changed in a full cluster. Releases before 0.5.0 preserve and ignore it.
  */
@@ -27,6 +30,12 @@ struct acl_refusals {
 	char text[256]; /* printable name=value pairs, without passwords or keys */
 };
 
+/* Either of these validates the cache for a connection's latest input. */
+struct acl_check {
+	uint64_t barrier;
+	uint64_t read; /* the number of an ordinary read, or 0 if no check is needed */
+};
+
 struct acl {
 	struct table users;
 	struct user *root; /* the unrestricted user of the operator socket */
@@ -34,6 +43,8 @@ struct acl {
 	uint64_t asked_ns;   /* start of the read that filled the cache; 0 if it is empty */
 	uint64_t failed_ns;  /* when the last read failed; 0 if it succeeded */
 	uint64_t reading_ns; /* start of the read in flight, or 0 */
+	uint64_t reads;	     /* how many have started */
+	struct acl_check passed;
 	struct job job;
 	struct list waiting; /* connections waiting for that read */
 	uint32_t open_users; /* enabled users that can access keys and need no password */
@@ -51,6 +62,12 @@ void acl_free(struct acl *a);
 
 /* Start reloading the cache if half of its lease has elapsed. */
 void acl_refresh(struct gateway *g);
+
+/* Like acl_refresh(), for subscribers, who send no commands. Call it in every iteration. */
+void acl_refresh_for_bus(struct gateway *g);
+
+/* Call this when input arrives. */
+void acl_on_input(struct connection *c);
 
 /*
  * Check whether the cache is valid for the connection's latest input. Unless must_wait is set, an
