@@ -515,7 +515,6 @@ static struct view_board_health own_health(struct view_service *s)
 		.began = s->began,
 		/* Before the first poll, the open log may be an old one of another worker. */
 		.mark = s->base->count.polls == 0 ? s->began : look_mark(s),
-		.entries = s->entries,
 		.stale_disk = wal_is_stale(s->log->wal),
 		.told = true,
 		.space = (uint8_t)s->base->count.space,
@@ -542,6 +541,7 @@ static struct view_board_health own_health(struct view_service *s)
 		voter_summary_add(&h.voters, voter_summary_of(status.raft_voters));
 		h.lacks_vote |= raft && (raft_lacks_vote(raft) || raft_is_suspect(raft));
 		h.diverged |= raft && raft_has_diverged(raft);
+		h.entries += raft ? (uint32_t)raft_last(raft) : 0;
 		h.committed += raft ? (uint32_t)raft_commit(raft) : 0;
 		h.stuck |= replica_stuck(r, s->base->config.membership.detect_ns);
 	}
@@ -865,9 +865,6 @@ void view_service_start(struct view_service *s, uint64_t extent)
 	s->base->apart = true;
 	wal_pause_seals(s->log->wal, true); /* a longer log would hide a loss (evidence.h) */
 	s->began = extent;
-	for (uint16_t i = 0; i < s->base->shard_count; i++)
-		if (replica_raft(s->base->own[i]))
-			s->entries += (uint32_t)raft_last(replica_raft(s->base->own[i]));
 	if (!hosted(s)) {
 		tell_board(s, true);
 		return;

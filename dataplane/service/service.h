@@ -30,7 +30,6 @@ struct view_service {
 	uint64_t health_ns; /* when this worker's next health report is due */
 	uint64_t idle_ns;   /* order.idle_ns when that report was scheduled */
 	uint64_t began;	    /* wal_extent at startup */
-	uint32_t entries;   /* this worker's part of membership_health.entries */
 	uint64_t mark;	    /* and of membership_health.mark */
 	uint64_t marked;    /* compaction_other_records that the mark covers */
 	struct stall late;  /* stalls of this worker */

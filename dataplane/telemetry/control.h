@@ -69,6 +69,7 @@ struct control_status {
 	uint8_t evidence; /* membership_evidence */
 	/* Bitmaps: see membership/trust.h. awaited is CONTROL_WAITS during a wait for founders. */
 	uint8_t suspects, awaited;
+	bool wait_is_unlimited; /* membership_wait_is_unlimited; padding, and zero, before 0.8.0 */
 	uint32_t instance_id; /* of this process; padding, and zero, before 0.7.0 */
 };
 

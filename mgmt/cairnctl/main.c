@@ -141,8 +141,9 @@ static const struct ctl_command commands[] = {
 	 "accept a partial one.",
 	 options_change, cluster_open, 0, 0, CTL_CHANGES},
 	{"cluster resume", "", "Stop waiting for missing nodes after a power failure",
-	 "After its machines have stopped uncleanly, the cluster waits for missing nodes:\n"
-	 "for a minute, or indefinitely with lossy_disks = 1. This command trusts the disks\n"
+	 "After its machines have stopped uncleanly, the cluster waits for missing nodes.\n"
+	 "It resumes by itself after a minute, unless one of them may hold the only other\n"
+	 "copy of a write, or lossy_disks is 1. This command trusts the disks\n"
 	 "of the running nodes instead. If one of them has lost flushed writes, those writes\n"
 	 "are lost. Exits with 5 unless a majority of the voters is running.\n"
 	 "A new cluster waits for all its initial members. --bootstrap starts it without\n"

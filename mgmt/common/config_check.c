@@ -634,7 +634,6 @@ void config_founding(const struct config *c, enum membership_engine engine,
 		     struct membership_state *ret_state)
 {
 	struct membership_state s = { .revision = 1, .engine = (uint8_t)engine };
-	uint32_t data = (uint32_t)__builtin_popcount(c->nodes & ~c->witnesses);
 
 	for (uint8_t n = 0; n < NODES_MAX; n++) {
 		struct membership_node *node = &s.node[n];
@@ -649,9 +648,9 @@ void config_founding(const struct config *c, enum membership_engine engine,
 				memcpy(node->name, c->peer[i].name, sizeof(node->name));
 	}
 	memcpy(s.node[c->node_id % NODES_MAX].name, c->node_name, sizeof(c->node_name));
-	s.copies_min = (uint8_t)c->cluster_copies_min;
-	if (s.copies_min == 0)
-		s.copies_min = membership_copies(data, c->witnesses != 0);
+	s.copies_min = membership_usual_copies(&s);
+	if (c->cluster_copies_min != 0)
+		membership_set_copies(&s, (uint8_t)c->cluster_copies_min);
 	*ret_state = s;
 }
 

@@ -49,13 +49,13 @@ const struct config_key config_keys[] = {
 	  .value = "0",
 	  .help = "Minimum number of members (durable replicas) required to accept writes.\n"
 		  "Applies only at bootstrap; change it later with \"cairnctl cluster copies\".\n"
-		  "0 selects a majority of the data nodes, or 1 for two data nodes and a\n"
-		  "witness." },
+		  "0 selects a majority of the data nodes. Witnesses do not count." },
 	{ "cluster", "lossy_disks", CONFIG_NUMBER, AT(cluster_lossy_disks), .max = 1, .value = "0",
 	  .help = "Number of disks that may lose flushed writes in a power failure. Must be the\n"
-		  "same on every node. With 0, the cluster waits a minute for missing nodes after\n"
-		  "an unclean stop of its machines. With 1, it waits until they return or you run\n"
-		  "\"cairnctl cluster resume\", and needs a copies_min of at least 2." },
+		  "same on every node. After an unclean stop of its machines, the cluster waits\n"
+		  "for missing nodes. With 0, it resumes after a minute unless one of them may\n"
+		  "hold the only other copy of a write. With 1, it always waits until they return\n"
+		  "or you run \"cairnctl cluster resume\", and needs a copies_min of at least 2." },
 	{ "cluster", "reads", CONFIG_CHOICE, AT(cluster_reads), .value = "\"auto\"",
 	  .choices = "lease confirmed auto",
 	  .help = "How this node ensures that a read is not stale. \"confirmed\" checks with a\n"

@@ -5,24 +5,37 @@
  */
 #include "replication/membership/membership_priv.h"
 
-uint8_t membership_copies(uint32_t data_nodes, bool witness)
+uint8_t membership_copies(uint32_t data_nodes)
 {
-	return (uint8_t)(data_nodes == 2 && witness ? 1 : data_nodes / 2 + 1);
+	return (uint8_t)(data_nodes / 2 + 1);
 }
 
-uint8_t membership_usual_copies(const struct membership_state *s)
+static uint32_t counted_nodes(const struct membership_state *s)
 {
 	uint32_t data = 0;
-	bool witness = false;
 
 	for (uint8_t n = 0; n < NODES_MAX; n++) {
 		const struct membership_node *node = &s->node[n];
 
 		data += node->want == WANT_DATA && node->replaces == 0 &&
 			!(node->flags & (MEMBER_LEAVING | MEMBER_UNCOUNTED));
-		witness |= membership_witness(s, n);
 	}
-	return membership_copies(data, witness);
+	return data;
+}
+
+uint8_t membership_usual_copies(const struct membership_state *s)
+{
+	return membership_copies(counted_nodes(s));
+}
+
+/* Releases before 0.8.0 chose one copy for two data nodes and a witness. */
+static bool has_former_default(const struct membership_state *s)
+{
+	bool has_witness = false;
+
+	for (uint8_t n = 0; n < NODES_MAX; n++)
+		has_witness |= membership_witness(s, n);
+	return s->copies_min == 1 && counted_nodes(s) == 2 && has_witness;
 }
 
 static bool is_automatic(const struct membership_state *s)
@@ -30,7 +43,7 @@ static bool is_automatic(const struct membership_state *s)
 	for (uint8_t n = 0; n < NODES_MAX; n++)
 		if (s->node[n].want != WANT_NONE && (s->node[n].flags & MEMBER_COPIES_KEPT))
 			return false;
-	return s->copies_min == membership_usual_copies(s);
+	return s->copies_min == membership_usual_copies(s) || has_former_default(s);
 }
 
 /* Returns the live members that are neither drained nor leaving. */
@@ -84,19 +97,25 @@ void copies_follow(const struct membership *m, const struct membership_state *be
 		set_pinned(s, true);
 		return;
 	}
-	/*
-	 * Two data nodes that lose their witness require both replicas, but only once both are up.
-	 */
+	/* The former default stays in force until the cluster changes its size. */
+	if (has_former_default(before) && has_former_default(s))
+		return;
+	/* If such a cluster loses its witness, it requires both replicas only once both are up. */
 	if (membership_usual_copies(s) > max_u32(before->copies_min, raft_bits(present)))
 		uncount(s, present);
 	s->copies_min = membership_usual_copies(s);
 }
 
+void membership_set_copies(struct membership_state *s, uint8_t copies)
+{
+	s->copies_min = copies;
+	set_pinned(s, copies != membership_usual_copies(s));
+}
+
 void copies_choose(const struct membership *m, struct membership_state *s, uint8_t copies)
 {
 	count(s, present_members(m, s));
-	s->copies_min = copies;
-	set_pinned(s, copies != membership_usual_copies(s));
+	membership_set_copies(s, copies);
 }
 
 bool copies_plan(struct membership *m)

@@ -43,6 +43,13 @@ struct evidence_positions {
  */
 #define EVIDENCE_RECORD_BYTES (EVIDENCE_POSITIONS_BYTES + 16u)
 
+/* What a peer's newest probe reports about its copy. It decides how a wait may end (trust.h). */
+struct evidence_claim {
+	uint32_t entries;	/* its membership_health.entries at that time */
+	bool is_current;	/* QUESTION_CURRENT */
+	bool lacks_second_copy; /* QUESTION_LACKS_COPY */
+};
+
 struct evidence {
 	struct evidence_positions known;       /* the newest, which may not be logged yet */
 	uint8_t logged[EVIDENCE_RECORD_BYTES]; /* the newest record */
@@ -51,6 +58,7 @@ struct evidence {
 	uint64_t changed_ns;	   /* since when the two differ; 0: they do not */
 	uint64_t began[NODES_MAX]; /* from each peer's probes: began and entries */
 	uint32_t entries[NODES_MAX];
+	struct evidence_claim claim[NODES_MAX];
 	uint32_t first_epoch; /* of this incarnation's first writable view as a member */
 	uint8_t alarms;	      /* bitmap of the nodes that have evidence */
 	bool is_final;	      /* this node's evidence is, or is about to be, in its superblock */
@@ -65,6 +73,15 @@ bool membership_has_positions(const struct membership *m);
 
 /* The rest is internal to the view service. */
 struct membership_question;
+
+/*
+ * Compares sums of indexes modulo 2^32. A node that started without logs reports 0, which is the
+ * lowest sum even if the indexes of a restored cluster start far from it.
+ */
+static inline bool evidence_has_more_entries(uint32_t a, uint32_t b)
+{
+	return a != 0 && (b == 0 || (int32_t)(a - b) > 0);
+}
 
 /* Call every heartbeat. Updates the positions, and logs them if they have waited too long. */
 void evidence_look(struct membership *m, struct membership_actions *a);

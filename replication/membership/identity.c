@@ -402,6 +402,7 @@ static uint8_t askable(const struct membership *m)
 void identity_send(struct membership *m, struct membership_actions *a)
 {
 	uint8_t to = askable(m) | m->strangers;
+	bool is_current = m->current && !m->self.suspect && !identity_is_stale(m, m->config.node);
 	struct membership_question q = {
 		.life = m->config.life,
 		.previous_life = m->config.previous_life,
@@ -413,6 +414,7 @@ void identity_send(struct membership *m, struct membership_actions *a)
 		.count = ++m->self.count,
 		.entries = m->self.entries,
 	};
+	struct raft_message *probe;
 
 	m->strangers = 0;
 	if (q.life == 0 || to == 0)
@@ -421,10 +423,14 @@ void identity_send(struct membership *m, struct membership_actions *a)
 			    (identity_is_stale(m, m->config.node) ? QUESTION_FORGOT : 0) |
 			    (m->self.suspect ? QUESTION_SUSPECT : 0) |
 			    (m->self.overridden ? QUESTION_OVERRIDDEN : 0) |
+			    (is_current ? QUESTION_CURRENT : 0) |
+			    (trust_lacks_second_copy(m) ? QUESTION_LACKS_COPY : 0) |
 			    (m->evidence.alarms >> m->config.node & 1 ? QUESTION_EVIDENCE : 0) |
 			    (split_brain_has_data(m) ? QUESTION_DATA : 0));
 	question_encode(m->question_out, &q);
-	membership_send(a, to, MEMBERSHIP_QUESTION, m->question_out, MEMBERSHIP_QUESTION_BYTES);
+	probe = membership_send(a, to, MEMBERSHIP_QUESTION, m->question_out,
+				MEMBERSHIP_QUESTION_BYTES);
+	probe->commit = m->health.entries;
 }
 
 /*
@@ -537,7 +543,7 @@ void identity_turn(struct membership *m, struct membership_actions *a)
 	if (m->self.state == LIFE_PROVES && raft_renewed(m->raft)) {
 		move(m, LIFE_KNOWN);
 		m->self.settled = m->self.count;
-		m->self.known_ns = m->now_ns;
+		m->self.waited_at_ns = m->now_ns;
 		m->report_ns = m->now_ns;
 		membership_act(a, MEMBERSHIP_ACTION_KNOWN);
 	}

@@ -72,7 +72,7 @@ struct membership_config {
 	bool suspect;
 	bool lossy_disk;	  /* one suspect disk of the cluster may have lost flushed writes */
 	uint64_t clean_mark;	  /* health.mark at the previous stop if it was clean, or 0 */
-	uint64_t suspect_wait_ns; /* without lossy_disk, the disk is trusted after this time */
+	uint64_t suspect_wait_ns; /* limits a wait, unless membership_wait_is_unlimited */
 };
 
 /* What the workers of this node say about the data path; a whole one with every event HEALTH. */
@@ -93,7 +93,7 @@ struct membership_health {
 	uint64_t mark;		 /* durable length of the logs up to their last data; never falls */
 	uint64_t began;		 /* mark, before anything was written in this life */
 	uint32_t wrote;		 /* newest incarnation that wrote to the log before this start */
-	/* Sums over the Raft shards, modulo 2^32: last index at startup, and commit index now. */
+	/* Sums over the Raft shards, modulo 2^32: the last index and the commit index. */
 	uint32_t entries, committed;
 	bool diverged;		 /* raft_has_diverged, in some shard */
 	bool lacks_vote;	 /* a Raft shard has this node as stale or suspect */

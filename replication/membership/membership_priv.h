@@ -125,7 +125,7 @@ struct membership_own_life {
 	enum membership_self state;
 	bool counted; /* began, wrote are known */
 	bool forgot, suspect, overridden, may_found;
-	uint64_t known_ns; /* when the state became LIFE_KNOWN */
+	uint64_t waited_ns, waited_at_ns; /* the timer of the wait (trust.c), and its last update */
 	uint32_t wrote, entries, count;
 	uint32_t settled; /* count when it was known: answers to older questions are late */
 	uint64_t began;

@@ -109,13 +109,15 @@ uint16_t membership_state_encode(uint8_t *out, const struct membership_state *s)
 bool membership_state_decode(const uint8_t *in, uint32_t bytes, struct membership_state *ret_state);
 /* Replaces the placeholders for the entry's own index in a state decoded from a log entry. */
 void membership_state_resolve(struct membership_state *s, uint32_t index);
-/*
- * membership_copies: copies_min of a cluster that was not told another one: the majority of its
- * data nodes; 1 with two of them and a witness, or one's death would stop updates all the same.
- */
-uint8_t membership_copies(uint32_t data_nodes, bool witness);
+/* Whatever copies_min allows, the cluster keeps this many members while their disks work. */
+#define MEMBERSHIP_REDUNDANT_COPIES 2u
+
+/* Returns the default copies_min, which is a majority of the data nodes. */
+uint8_t membership_copies(uint32_t data_nodes);
 /* membership_usual_copies: the same of a state: of its nodes that are there to stay. */
 uint8_t membership_usual_copies(const struct membership_state *s);
+/* Sets an operator's copies_min. A value other than the default no longer follows the size. */
+void membership_set_copies(struct membership_state *s, uint8_t copies);
 /*
  * membership_follows: that state can have come from the one before: no number has another disk but
  * by an operator. If neither of two follows from the other, they are of two foundings.
@@ -126,6 +128,8 @@ bool membership_follows(const struct membership_state *before, const struct memb
  * that they have reconciled.
  */
 bool membership_is_restart_view(const struct membership_state *s);
+/* Returns the bitmap of the data nodes whose current disks a view has admitted at some time. */
+uint8_t membership_data_nodes(const struct membership_state *s);
 /* Whether no write can commit in this view. */
 bool membership_is_read_only(const struct membership_state *s);
 /* membership_standbys: bitmap of the excluded Hermes nodes that have missed no write. */

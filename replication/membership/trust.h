@@ -6,7 +6,7 @@
  *   SUSPECT ---> TRUSTED   when the log is as long as it was at a clean stop,
  *                          when the node has caught up or reconciled,
  *                          when an operator accepts the risk (VERB_RESUME),
- *                          or, without config.lossy_disk, after config.suspect_wait_ns
+ *                          or after config.suspect_wait_ns, unless the wait is unlimited
  */
 #ifndef CAIRN_REPLICATION_MEMBERSHIP_TRUST_H
 #define CAIRN_REPLICATION_MEMBERSHIP_TRUST_H
@@ -22,7 +22,19 @@ uint8_t membership_suspects(const struct membership *m);
  */
 uint8_t membership_awaited(const struct membership *m);
 
+/*
+ * Whether only the missing nodes or an operator can end a wait. That holds with config.lossy_disk,
+ * and while any running node reports trust_lacks_second_copy().
+ */
+bool membership_wait_is_unlimited(const struct membership *m);
+
 /* The remaining functions are internal to the view service. */
+
+/*
+ * Whether this node is suspect, and its log shows that some write may be only on absent nodes and
+ * on one suspect disk.
+ */
+bool trust_lacks_second_copy(const struct membership *m);
 
 /*
  * Whether `present` has every write that all of `nodes` acknowledged, even if one suspect disk has

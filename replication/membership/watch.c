@@ -241,11 +241,16 @@ static bool exceeds(const struct membership *m, uint64_t ns, uint64_t others_ns)
 	       ns / m->config.slow_factor > others_ns;
 }
 
-/* is_needed: there are too few members for any update: it holds up none, and ends that. */
+/* Whether the cluster needs this node to accept writes, or to store them on a second member. */
 static bool is_needed(const struct membership *m, uint8_t node)
 {
-	return !membership_has(m->agreed.members, node) &&
-	       raft_bits(m->agreed.members) < m->agreed.copies_min;
+	uint32_t members = raft_bits(m->agreed.members);
+	bool is_learner = m->agreed.node[node].flags & MEMBER_LEARNER;
+
+	if (membership_has(m->agreed.members, node))
+		return false;
+	return members < m->agreed.copies_min ||
+	       (members < MEMBERSHIP_REDUNDANT_COPIES && !is_learner);
 }
 
 /* A node that is catching up fills its own link, so the queue that it may cause does not count. */

@@ -62,7 +62,7 @@ struct membership_grant {
 #define MEMBERSHIP_GRANT_MAX   (MEMBERSHIP_GRANT_BYTES + MEMBERSHIP_STATE_BYTES)
 
 /*
- * QUESTION (48 bytes)
+ * QUESTION (48 bytes; the commit field holds the current membership_health.entries)
  *   0  u32 life    4  u32 previous   8  u64 began  16  u64 mark  24  u64 revision
  *  32  u32 wrote  36  u32 count     40  u8 flags   41  3 zero bytes   44  u32 entries
  * VERDICT (32 bytes; a state may follow, and the commit field is then the last committed revision)
@@ -74,7 +74,7 @@ struct membership_question {
 	uint64_t began, mark; /* health.mark at process start, and now */
 	uint64_t revision;
 	uint32_t wrote;
-	uint32_t entries; /* membership_health.entries */
+	uint32_t entries; /* membership_health.entries at process start */
 	uint32_t count;	  /* incremented with each probe */
 	uint8_t flags;
 };
@@ -83,6 +83,9 @@ struct membership_question {
 #define QUESTION_DATA	    0x04u /* the sender's disk has belonged to a cluster with a view */
 #define QUESTION_EVIDENCE   0x08u /* the sender has evidence of lost writes (evidence.h) */
 #define QUESTION_OVERRIDDEN 0x10u /* the sender trusts its suspect disk without proof */
+/* The sender has known a leader since it started, and its disk is neither suspect nor stale. */
+#define QUESTION_CURRENT    0x20u
+#define QUESTION_LACKS_COPY 0x40u /* trust_lacks_second_copy */
 #define QUESTION_SUSPECT    0x80u /* the sender's disk is suspect (trust.h) */
 
 enum membership_verdict {

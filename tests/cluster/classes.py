@@ -108,8 +108,9 @@ def kill_witness(rig):
 
 @fault_class("kill", nodes=3, witnesses=1)
 def kill_data_beside_witness(rig):
-    """Two data nodes and a witness: one data node and the witness go on."""
+    """Two data nodes and a witness: with one copy allowed, a data node and the witness go on."""
     needs_views(rig)
+    rig.ctl("cluster", "copies", 1, "--yes", code=0)
     rig.kill_node(rig.member())
     rig.more_load(300)
     rig.word_is("DEGRADED")

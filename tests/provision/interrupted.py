@@ -184,6 +184,7 @@ def test_options(desk, servers):
     servers[0].shell("! ip link show loose | grep -q ,UP")
     done = desk.shell(create + "3")
     expect("redis-cli -h 10.77.0.101" in done.stdout, done.stdout)
+    expect("cairnctl cluster copies 1" in done.stderr, f"create states the trade: {done.stderr}")
     desk.shell(". ./cairn.env; cairnctl kv put greeting hello")
     get = "redis-cli -h node1 get greeting"
     until(lambda: desk.shell(f"REDISCLI_AUTH=$(cat cairn.password) {get}", code=None).stdout ==

@@ -42,7 +42,7 @@ static void draw_service(struct plan *p, struct rng *r)
 	v->on = true;
 	v->engine = ENGINE_HERMES;
 	v->founders = p->nodes;
-	v->copies_min = membership_copies(p->nodes, false);
+	v->copies_min = membership_copies(p->nodes);
 	v->election_ns = max_u64(PICK(r, 1 * MS, 2 * MS), 8 * wire_ns + 6 * disk_ns);
 	v->heartbeat_ns = v->election_ns / 4;
 	v->lease_ns = v->election_ns * PICK(r, 1, 2, 3);

@@ -27,7 +27,7 @@ static void use_raft(struct plan *p, struct rng *r)
 
 static void set_default_copies(struct plan_service *v)
 {
-	v->copies_min = membership_copies(v->founders - (v->witness != 0), v->witness != 0);
+	v->copies_min = membership_copies(v->founders - (v->witness != 0));
 }
 
 static void use_witness(struct plan *p, struct rng *r)

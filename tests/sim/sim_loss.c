@@ -58,6 +58,21 @@ static bool is_member(const struct sim *s, uint8_t node, const struct view *v)
 
 /* ---- before a loss --------------------------------------------------------------------------- */
 
+/*
+ * Whether the cluster must wait for the second copy of what this first rollback has lost. A Hermes
+ * log must still name the members. With the Raft engine, no node may have kept running.
+ */
+static bool is_guarded(const struct sim *s, uint8_t node)
+{
+	const struct membership_state *state = &s->service.newest;
+
+	if (s->loss.silent != sim_bit(node) || state->copies_min < 2 ||
+	    s->plan.service.copies_min < 2 || s->plan.upgrade != 0)
+		return false;
+	return sim_is_raft(s) ? s->loss.is_cold
+			      : sim_image_of(s, node)->revision == state->revision;
+}
+
 void sim_loss_rollback(struct sim *s, uint8_t node, bool is_noticed)
 {
 	struct sim_loss *loss = &s->loss;
@@ -70,6 +85,7 @@ void sim_loss_rollback(struct sim *s, uint8_t node, bool is_noticed)
 		loss->is_cold &= !s->node[n].up;
 	for (uint32_t group = 0; group < SIM_GROUPS_MAX; group++)
 		loss->cold_elections[group] = sim_raft_elections_of(s->rafts, group);
+	loss->is_guarded = is_guarded(s, node);
 	loss->is_possible |= !is_noticed && !s->plan.lossy_disks;
 	loss->node[node] = (struct sim_loss_node) { .rolled_back = s->node[node].incarnation,
 						    .suspects = loss->silent };
@@ -134,14 +150,19 @@ static bool is_possible(const struct sim *s)
 
 /*
  * After a power failure, the first election and a Hermes restart wait for the other nodes. A loss
- * within that wait is a violation, unless no intact disk was left or a clock ran wrong.
+ * within that wait is a violation, unless no intact disk was left or a clock ran wrong. No timer
+ * ends the wait for the second copy of guarded data.
  */
 static bool is_too_early(const struct sim *s, uint32_t group)
 {
 	const struct sim_loss *loss = &s->loss;
+	uint64_t waited_ns = s->now_ns - min_u64(s->now_ns, loss->cold_ns);
+	bool is_within_timer = loss->is_cold && s->injected[SCRIPT_clock] == 0 &&
+			       waited_ns < s->plan.service.recover_ns / 10 * 9;
+	bool has_no_timer =
+		loss->is_guarded && group != SIM_GROUP_VIEW && s->overlaps.damaged_disks == 1;
 
-	if (!loss->is_cold || s->at_risk || s->injected[SCRIPT_clock] != 0 ||
-	    s->now_ns - min_u64(s->now_ns, loss->cold_ns) >= s->plan.service.recover_ns / 10 * 9)
+	if (s->at_risk || !(is_within_timer || has_no_timer))
 		return false;
 	return group == SIM_NONE ||
 	       sim_raft_elections_of(s->rafts, group) <= loss->cold_elections[group] + 1;

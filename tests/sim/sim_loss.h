@@ -38,6 +38,7 @@ struct sim_loss {
 	bool is_possible; /* a majority may be unaware of an outstanding rollback */
 	bool is_exposed;  /* Hermes has served from rolled-back disks alone */
 	bool has_begun;
+	bool is_guarded; /* the logs show where the second copy is, so no timer may give it up */
 	uint32_t exposed_epoch;
 	uint8_t exposed; /* bitmap of the members of that view */
 	uint8_t copiers; /* bitmap of the nodes that copied from them in a read-only view */

@@ -3,6 +3,7 @@
 
 #include "replication/membership/membership_priv.h"
 #include "replication/membership/trust.h"
+#include "replication/replica_inspect.h"
 #include "tests/sim/sim.h"
 
 #define WAIT_RECOVERS	   4u /* the wait for missing nodes, in multiples of recover_ns */
@@ -38,13 +39,6 @@ void sim_trust_configure(const struct sim *s, uint8_t node, struct membership_co
 	config->suspect_wait_ns = WAIT_RECOVERS * s->plan.service.recover_ns;
 }
 
-static uint8_t awaited_by(struct sim *s, uint8_t node)
-{
-	return s->plan.lossy_disks && s->node[node].up
-		       ? membership_awaited(sim_node_service(s, node))
-		       : 0;
-}
-
 /* The nodes that are down, or whose disk or address the cluster has not registered. */
 static uint8_t missing_nodes(const struct sim *s)
 {
@@ -55,6 +49,69 @@ static uint8_t missing_nodes(const struct sim *s)
 		    s->service.newest.node[n].disk_id != s->service.node[n].disk_id)
 			set |= sim_bit(n);
 	return set;
+}
+
+/* The nodes that take part with the newest cluster state, and whose disks are not stale. */
+static uint8_t sound_nodes(const struct sim *s)
+{
+	uint8_t set = 0;
+
+	for (uint8_t n = 0; n < s->plan.nodes; n++) {
+		const struct membership *m = sim_node_service(s, n);
+
+		if (m && identity_is_known(m) && !identity_is_stale(m, n) &&
+		    m->latest.revision == s->service.newest.revision)
+			set |= sim_bit(n);
+	}
+	return set & (uint8_t)~missing_nodes(s);
+}
+
+/* Whether this node has followed a leader since it started, and has every committed entry. */
+static bool is_raft_survivor(struct sim *s, uint8_t node)
+{
+	const struct membership *m = sim_node_service(s, node);
+
+	for (uint16_t shard = 0; shard < s->plan.shards; shard++)
+		if (raft_last(replica_raft(sim_node_replica(s, node, shard))) <
+		    sim_raft_committed(s->rafts, shard + 1u))
+			return false;
+	return membership_is_current(m) && (raft_conf(m->raft)->voters & sim_bit(node)) &&
+	       raft_conf(m->raft)->voters_old == 0;
+}
+
+/*
+ * Whether the running nodes have a trusted copy or two suspect copies of every write, and all their
+ * logs show it. The operator then does nothing, so a needless wait violates AVAILABILITY.
+ */
+static bool must_resume_unattended(struct sim *s)
+{
+	const struct membership_state *state = &s->service.newest;
+	uint8_t sound = sound_nodes(s), holders = state->members | membership_standbys(state);
+	uint8_t trusted = 0, survivors = 0;
+
+	for (uint8_t n = 0; n < s->plan.nodes; n++) {
+		if (!(sound & sim_bit(n))) {
+			if (s->node[n].up)
+				return false;
+		} else if (!sim_node_service(s, n)->self.suspect) {
+			trusted |= sim_bit(n);
+			survivors |= sim_is_raft(s) && is_raft_survivor(s, n) ? sim_bit(n) : 0;
+		}
+	}
+	if (sim_is_raft(s))
+		return survivors != 0 || (membership_data_nodes(state) & ~sound) == 0;
+	return (holders & trusted) != 0 || raft_bits(holders & sound) >= 2;
+}
+
+static bool needs_operator(struct sim *s, uint8_t node)
+{
+	return s->node[node].up && membership_wait_is_unlimited(sim_node_service(s, node)) &&
+	       (s->plan.lossy_disks || s->remedy.is_active || !must_resume_unattended(s));
+}
+
+static uint8_t awaited_by(struct sim *s, uint8_t node)
+{
+	return needs_operator(s, node) ? membership_awaited(sim_node_service(s, node)) : 0;
 }
 
 /*
@@ -90,7 +147,8 @@ bool sim_trust_may_resume(struct sim *s, uint8_t node)
 	uint8_t awaited = awaited_by(s, node);
 
 	if (s->remedy.is_active)
-		return s->plan.lossy_disks && membership_suspects(sim_node_service(s, node)) != 0;
+		return needs_operator(s, node) &&
+		       membership_suspects(sim_node_service(s, node)) != 0;
 	return (awaited & missing_nodes(s)) != 0 && !has_running_loser(s, awaited);
 }
 

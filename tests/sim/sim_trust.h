@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * Suspect disks (replication/membership/trust.h). A disk that has lost writes is always suspect.
- * With plan.power_ppm, any other crash may take the machine down too. With plan.lossy_disks, the
- * cluster then waits for missing nodes until the operator ends the wait.
+ * With plan.power_ppm, any other crash may take the machine down too. The cluster then waits for
+ * missing nodes. If no timer may end that wait, the operator does.
  */
 #ifndef CAIRN_TESTS_SIM_SIM_TRUST_H
 #define CAIRN_TESTS_SIM_SIM_TRUST_H

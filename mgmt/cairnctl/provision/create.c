@@ -307,6 +307,23 @@ static bool has_new_gateway(const struct create *c)
 	       (!has_listener(original) || args_option(c->call, "redis"));
 }
 
+/* A witness does not let two data nodes continue with one, unless the operator chooses that. */
+static void note_witness_trade(const struct create *c)
+{
+	if (c->count - c->witnesses != 2 || c->witnesses == 0)
+		return;
+	if (ask_number(c->hosts[0].settings, "cluster.copies_min") == 1)
+		output_note(
+			"copies_min is 1: writes continue while one data node is down, but are "
+			"then on one disk only. To require both disks, run: cairnctl cluster "
+			"copies 2");
+	else
+		output_note(
+			"each write needs both data nodes, so writes pause while one is down "
+			"or restarts. To continue on one disk, and lose those writes if it "
+			"fails, run: cairnctl cluster copies 1");
+}
+
 static int finish(struct create *c, json_t *report)
 {
 	const char *name = setting(c, "cluster.name", NAME_DEFAULT), *state = "";
@@ -358,6 +375,7 @@ int provision_create(const struct ctl_call *call)
 	if (rc)
 		return rc;
 	report = plan_show(call, c.hosts, c.count);
+	note_witness_trade(&c);
 	if (args_option(call, "dry-run")) {
 		output_note("dry run: nothing was changed");
 	} else {

@@ -193,14 +193,18 @@ static const char *node_names(const struct cluster_look *look, uint8_t nodes,
 static void tell_awaited(const struct cluster_look *look, const struct reasons *r)
 {
 	char awaited[NODE_NAMES_BYTES], suspects[NODE_NAMES_BYTES], limit[48];
+	uint64_t wait_ms = max_u64(CONFIG_SUSPECT_WAIT_MS, look->config->timers_recover_ms);
 
-	snprintf(limit, sizeof(limit), "for up to %llu s",
-		 (unsigned long long)max_u64(CONFIG_SUSPECT_WAIT_MS,
-					     look->config->timers_recover_ms) / 1000);
+	if (look->config->cluster_lossy_disks)
+		snprintf(limit, sizeof(limit), "without a time limit (lossy_disks = 1)");
+	else if (look->service->wait_is_unlimited)
+		snprintf(limit, sizeof(limit), "without a time limit");
+	else
+		snprintf(limit, sizeof(limit), "for up to %llu s",
+			 (unsigned long long)(wait_ms / MSEC_PER_SEC));
 	tell(r, PROBLEM_AWAITING_NODES,
 	     "waiting for %s %s: %s may have stopped uncleanly and lost acknowledged writes",
-	     node_names(look, look->service->awaited, awaited)[0] ? awaited : "an election",
-	     look->config->cluster_lossy_disks ? "without a time limit (lossy_disks = 1)" : limit,
+	     node_names(look, look->service->awaited, awaited)[0] ? awaited : "an election", limit,
 	     node_names(look, look->service->suspects, suspects));
 }
 

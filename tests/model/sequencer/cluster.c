@@ -249,7 +249,7 @@ void cluster_create(void)
 	nodes = snapshot_allocate(NODES * sizeof(*nodes));
 	first.revision = 1;
 	first.engine = config->is_raft ? ENGINE_RAFT : ENGINE_HERMES;
-	first.copies_min = membership_copies(NODES, false);
+	first.copies_min = membership_copies(NODES);
 	for (uint8_t n = 0; n < NODES; n++) {
 		first.node[n].want = WANT_DATA;
 		first.node[n].ip = cluster_address(n, 0).ip;

@@ -500,9 +500,15 @@ def rejoin(lab, node):
 
 
 def witness(lab):
-    """Two data nodes and a witness: one data node may die, and no other serves data."""
+    """Two data nodes and a witness: one may die once the operator allows a single copy."""
     lab.ctl("kv", "put", "w", "both", code=0)
     expect(lab.state(2) == "VOTING", lab.members())
+    lab.ctl("lab", "kill", 1, code=0)
+    lab.await_word("READ_ONLY")
+    lab.ctl("lab", "start", code=0)
+    lab.serving()
+    lab.ctl("cluster", "copies", 1, "--yes", code=0)
+    until(lambda: "CAIRN-0136" in lab.ctl("health").err, 30, "health reports the single copy")
     with Load(lab):
         lab.ctl("lab", "kill", 1, code=0)
         lab.await_state(1, *GONE)

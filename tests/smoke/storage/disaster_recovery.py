@@ -332,6 +332,7 @@ def drained(build):
         lab.up("--witness", "--wal-bytes", "16MiB", "--keys", 10000)
         operator = Operator(lab, range(3))
         write(operator, "first")
+        lab.ctl("cluster", "copies", 1, "--yes", code=0)
         lab.ctl("member", "drain", 0, "--force", "--yes", code=0)
         lab.ctl("kv", "put", "key0", "newest", code=0)
         lab.ctl("lab", "kill", 1, code=0)

@@ -4,7 +4,7 @@
 
 A machine's restart is simulated by emptying the node's runtime directory and changing the boot ID
 that it has recorded. Without `default`, the cluster has lossy_disks = 1. With it, the test sits out
-the one-minute wait."""
+the one-minute timer, which must end only the waits that protect no write."""
 import glob
 import os
 import pathlib
@@ -15,7 +15,7 @@ import sys
 import time
 
 sys.path.insert(1, str(pathlib.Path(__file__).resolve().parents[2]))
-from harness.lab import Lab, expect, main, note, until
+from harness.lab import ENGINE, Lab, expect, main, note, until
 
 BLOCK = 4096
 BOOT = pathlib.Path("/proc/sys/kernel/random/boot_id").read_text().strip()
@@ -40,12 +40,16 @@ def await_trust(lab, *nodes):
         until(lambda: BOOT in trust_file(lab, node).read_text(), 30, f"node {node} trusts its disk")
 
 
+def forget_boot(lab, node):
+    trust_file(lab, node).write_text(trust_file(lab, node).read_text().replace(BOOT, "earlier"))
+    for path in glob.glob(os.path.join(runtime(lab, node), "*")):
+        shutil.rmtree(path) if os.path.isdir(path) else os.unlink(path)
+
+
 def reboot_all(lab):
     lab.ctl("lab", "kill", "all", code=0)
     for node in range(3):
-        trust_file(lab, node).write_text(trust_file(lab, node).read_text().replace(BOOT, "earlier"))
-        for path in glob.glob(os.path.join(runtime(lab, node), "*")):
-            shutil.rmtree(path) if os.path.isdir(path) else os.unlink(path)
+        forget_boot(lab, node)
 
 
 def start(lab, *nodes):
@@ -69,10 +73,10 @@ def await_wait(lab, text):
     def reason():
         health = lab.ctl("health", *lab.socket(0))
         return next((line for line in (health.out + health.err).splitlines() if WAITING in line),
-                    None)
+                    "")
 
-    line = until(reason, 30, "health reports the wait")
-    expect(re.search(f"waiting for node 1 .*{text}", line), f"health names node 1: {line}")
+    until(lambda: re.search(f"waiting for node 1 .*{text}", reason()), 30,
+          f"health reports a wait for node 1 {text}")
     expect(lab.ctl("kv", "get", "k", "--node", 0, "--timeout", "3s").code not in (0, 3),
            "no read is served during the wait")
 
@@ -125,14 +129,43 @@ def lossy(lab):
 
 def default(lab):
     await_write(lab, "before")
-    reboot_all(lab)
+    await_trust(lab, 0, 1, 2)
+    if ENGINE == "raft":
+        note("node 1 is down, and node 0 loses power while node 2 keeps running")
+        lab.ctl("lab", "kill", 1, code=0)
+        await_write(lab, "without node 1")
+        lab.ctl("lab", "kill", 0, code=0)
+        forget_boot(lab, 0)
+    else:
+        note("all three members lose power, and node 1 does not return")
+        reboot_all(lab)
     began = time.monotonic()
-    start(lab, 0, 2)
+    start(lab, *([0] if ENGINE == "raft" else [0, 2]))
     await_wait(lab, "for up to 60 s")
     await_write(lab, "after", 100)
     expect(time.monotonic() - began >= 60, "the cluster waits for a minute")
     expect("no longer waiting for node 1" in "".join(
         lab.ctl("events", *lab.socket(node), code=0).out for node in (0, 2)), "an event records it")
+
+    note("node 2 has left, and node 1 has the only other copy of a write that node 0 loses")
+    start(lab, 1)
+    lab.serving()
+    await_trust(lab, 0, 1, 2)
+    lab.ctl("lab", "kill", 2, code=0)
+    await_write(lab, "without node 2")
+    await_write(lab, "ACKNOWLEDGED")
+    reboot_all(lab)
+    lose_tail(lab, 0, "ACKNOWLEDGED")
+    start(lab, 0, 2)
+    await_wait(lab, "without a time limit")
+    for node in 0, 2:
+        until(lambda: re.search("without a time limit.*cairnctl cluster resume",
+                                lab.ctl("health", *lab.socket(node)).err, re.S), 30,
+              f"node {node} names the remedy")
+    start(lab, 1)
+    lab.serving()
+    got = lab.ctl("kv", "get", "k", "--node", 0, code=0).out
+    expect(got.strip() == "ACKNOWLEDGED", f"node 0 has the write: {got!r}")
 
 
 def test(build, args):

@@ -56,6 +56,10 @@ static void few_copies(void **state)
 	s.state.copies_min = 2;
 	assert_int_equal(cluster_few_copies(&look), 0);
 	s.state.copies_min = 1;
+	s.state.node[2].want = WANT_WITNESS;
+	s.state.members = 3;
+	assert_int_equal(cluster_few_copies(&look), 2);
+	s.state.node[2].want = WANT_DATA;
 	s.state.members = 1;
 	assert_int_equal(cluster_few_copies(&look), 0);
 	s.state.members = 7;

@@ -161,7 +161,7 @@ static void founds_a_cluster(void **state)
 		{ BASE PEER(1, ""), 2, { WANT_DATA, WANT_DATA } },
 		{ BASE PEER(1, "") PEER(2, ""), 2, { WANT_DATA, WANT_DATA, WANT_DATA } },
 		{ BASE PEER(1, "") PEER(2, "witness = true\n"),
-		  1,
+		  2,
 		  { WANT_DATA, WANT_DATA, WANT_WITNESS } },
 		{ BASE PEER(1, "") PEER(3, ""), 2, { WANT_DATA, WANT_DATA, WANT_NONE, WANT_DATA } },
 		{ BASE "[timers]\n" PEER(1, "") PEER(2, "") PEER(3, ""),
@@ -180,6 +180,11 @@ static void founds_a_cluster(void **state)
 		assert_int_equal(s.copies_min, cases[i].copies_min);
 		for (uint8_t n = 0; n < 4; n++)
 			assert_int_equal(s.node[n].want, cases[i].wants[n]);
+		assert_int_equal(s.node[0].flags, 0);
+		c.cluster_copies_min = 1;
+		config_founding(&c, ENGINE_RAFT, &s);
+		assert_int_equal(s.copies_min, 1);
+		assert_int_equal(s.node[0].flags, cases[i].copies_min > 1 ? MEMBER_COPIES_KEPT : 0);
 	}
 	assert_int_equal(parse("[node]\nid = 0\ndata = \"/d\"\nname = \"a\"\n" BASE_CLUSTER BASE_NET
 			       "[[peer]]\nid = 1\naddr = \"10.77.0.2\"\nwitness = true\n",

@@ -290,7 +290,7 @@ static void test_full_member_gets_a_new_view(void **state)
 	}
 }
 
-/* Of two members a witness can tell which one's links are slow. */
+/* Of two members a witness can tell which one's links are slow. It stays as the second copy. */
 static void test_slow_link_of_two(void **state)
 {
 	(void)state;
@@ -299,9 +299,10 @@ static void test_slow_link_of_two(void **state)
 
 		rig_run(r, SECOND);
 		r->slow_ns[node] = 4 * RIG_MS;
-		assert_true(rig_until(r, rig_members, 3u & ~(1u << node), SECOND));
-		r->slow_ns[node] = 0;
-		assert_true(rig_until(r, rig_members, 3, 5 * SECOND));
+		rig_run(r, SECOND);
+		assert_true(membership_peer(r->node[!node].service, node)->slow);
+		assert_false(membership_peer(r->node[node].service, !node)->slow);
+		assert_int_equal(rig_newest(r)->node[node].evictions, 0);
 		rig_destroy(r);
 	}
 }

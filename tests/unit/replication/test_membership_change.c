@@ -110,7 +110,7 @@ static void copies_follow_the_size(void **state)
 	struct membership_command c = { .verb = VERB_REMOVE };
 
 	(void)state;
-	r->first.copies_min = membership_copies(5, false);
+	r->first.copies_min = membership_copies(5);
 	rig_found(r);
 	assert_true(rig_until(r, rig_members, 31, 2 * SECOND));
 	for (uint8_t n = 4; n > 2; n--) {
@@ -230,13 +230,14 @@ static void witness_goes(void **state)
 	rig_destroy(r);
 }
 
-/* Two nodes get a witness so that one of them may die. */
-static void witness_allows_one_copy(void **state)
+/* Only an operator lets two data nodes continue with one copy. */
+static void witness_keeps_two_copies(void **state)
 {
+	const struct membership_command one = { .verb = VERB_COPIES, .value = 1 };
 	struct rig *r = rig_prepare(2, 0, ENGINE_HERMES);
 
 	(void)state;
-	r->first.copies_min = membership_copies(2, false);
+	r->first.copies_min = membership_copies(2);
 	rig_found(r);
 	assert_true(rig_until(r, rig_members, 3, 2 * SECOND));
 	rig_new_disk(r, 2);
@@ -244,9 +245,55 @@ static void witness_allows_one_copy(void **state)
 	assert_int_equal(rig_command(r, 0, rig_add_command(2, WANT_WITNESS)), COMMAND_DONE);
 	assert_true(rig_until(r, voters_are, 7, 3 * SECOND));
 	rig_kill(r, 0);
-	assert_true(rig_until(r, rig_members, 2, SECOND));
+	assert_true(rig_until(r, rig_members, 2, 2 * SECOND));
+	rig_run(r, SECOND);
+	assert_true(r->node[1].view.read_only);
+	assert_int_equal(rig_command(r, 1, one), COMMAND_DONE);
+	rig_run(r, SECOND);
 	assert_false(r->node[1].view.read_only);
 	rig_destroy(r);
+}
+
+static void add_node(struct rig *r, uint8_t node, uint8_t want, uint8_t replaces, uint32_t voters)
+{
+	struct membership_command add = rig_add_command(node, want);
+
+	add.replaces = replaces;
+	rig_new_disk(r, node);
+	rig_start(r, node);
+	assert_int_equal(rig_command(r, 0, add), COMMAND_DONE);
+	assert_true(rig_until(r, voters_are, voters, 3 * SECOND));
+	rig_run(r, SECOND);
+}
+
+/*
+ * Release 0.7.0 stored one copy for two data nodes and a witness. That value survives replacements,
+ * but unlike an operator's choice it follows the next change of size, and does not come back.
+ */
+static void former_default_lasts_until_the_size_changes(void **state)
+{
+	const struct membership_command remove = { .verb = VERB_REMOVE, .node = 5 };
+
+	(void)state;
+	for (uint32_t i = 0; i < 4; i++) {
+		struct rig *r = rig_prepare(2, 1, i & 1 ? ENGINE_RAFT : ENGINE_HERMES);
+		bool is_chosen = i & 2;
+
+		r->first.copies_min = 1;
+		if (is_chosen)
+			membership_set_copies(&r->first, 1);
+		rig_found(r);
+		assert_true(rig_until(r, rig_members, 3, 2 * SECOND));
+		add_node(r, 3, WANT_DATA, 1 + 1, 0x0d);
+		add_node(r, 4, WANT_WITNESS, 2 + 1, 0x19);
+		assert_int_equal(rig_newest(r)->copies_min, 1);
+		add_node(r, 5, WANT_DATA, 0, 0x39);
+		assert_int_equal(rig_newest(r)->copies_min, is_chosen ? 1 : 2);
+		assert_int_equal(rig_command(r, 0, remove), COMMAND_DONE);
+		assert_true(rig_until(r, voters_are, 0x19, 3 * SECOND));
+		assert_int_equal(rig_newest(r)->copies_min, is_chosen ? 1 : 2);
+		rig_destroy(r);
+	}
 }
 
 static bool added(struct rig *r, uint32_t node)
@@ -502,7 +549,8 @@ int main(void)
 		cmocka_unit_test(copies_come_back),
 		cmocka_unit_test(newcomers_ask_for_nobody),
 		cmocka_unit_test(witness_goes),
-		cmocka_unit_test(witness_allows_one_copy),
+		cmocka_unit_test(witness_keeps_two_copies),
+		cmocka_unit_test(former_default_lasts_until_the_size_changes),
 		cmocka_unit_test(leader_dies_before_the_answer),
 		cmocka_unit_test(later_commands_stay),
 		cmocka_unit_test(delayed_duplicate_does_not_repeat_a_command),

@@ -75,8 +75,51 @@ static void stalled_member_is_excluded(void **state)
 	(void)state;
 	expect_quick_exclusion(3, 0, false);
 	expect_quick_exclusion(3, 0, true);
-	expect_quick_exclusion(2, 1, false);
-	expect_quick_exclusion(2, 1, true);
+	expect_quick_exclusion(3, 2, false);
+}
+
+static struct rig *start_pair(enum membership_engine engine)
+{
+	struct rig *r = rig_prepare(2, 1, engine);
+
+	membership_set_copies(&r->first, 1);
+	return start(r, 2);
+}
+
+static void second_copy_outlasts_a_short_stall(void **state)
+{
+	(void)state;
+	for (uint32_t i = 0; i < 4; i++) {
+		struct rig *r = start_pair(i & 1 ? ENGINE_RAFT : ENGINE_HERMES);
+
+		rig_stall_disk(r, i & 2 ? rig_leader(r) : follower_of(r, 2), BRIEF, true);
+		expect_no_eviction(r);
+	}
+}
+
+static void second_copy_returns_without_holddown(void **state)
+{
+	struct rig *r = start_pair(ENGINE_HERMES);
+
+	(void)state;
+	for (uint32_t round = 0; round < 4; round++) {
+		uint8_t node = round & 1 ? rig_leader(r) : follower_of(r, 2);
+
+		rig_stall_disk(r, node, SECOND, true);
+		assert_true(rig_until(r, rig_members, 3u & ~(1u << node), 2 * r->config.slow_ns));
+		assert_true(rig_until(r, rig_members, 3, SECOND + r->config.holddown_ns / 4));
+		rig_run(r, SECOND);
+	}
+	rig_destroy(r);
+}
+
+static void slow_second_copy_stays(void **state)
+{
+	struct rig *r = start_pair(ENGINE_HERMES);
+
+	(void)state;
+	r->node[follower_of(r, 2)].disk_ns = 8 * RIG_MS;
+	expect_no_eviction(r);
 }
 
 static void short_stall_is_tolerated(void **state)
@@ -112,17 +155,16 @@ static void disks_may_resume_one_after_another(void **state)
 	expect_no_eviction(r);
 }
 
-/* With copies_min = 1, only the lack of a majority keeps the two. */
-static void two_of_three_stay(void **state)
+/* With copies_min = 1, only the lack of a majority keeps the three. */
+static void three_of_five_stay(void **state)
 {
-	struct rig *r = rig_prepare(3, 0, ENGINE_HERMES);
+	struct rig *r = rig_prepare(5, 0, ENGINE_HERMES);
 
 	(void)state;
 	r->first.copies_min = 1;
-	start(r, 3);
-	for (uint8_t n = 0; n < 3; n++)
-		if (n != rig_leader(r))
-			rig_stall_disk(r, n, BRIEF, true);
+	start(r, 5);
+	for (uint8_t i = 1; i <= 3; i++)
+		rig_stall_disk(r, (uint8_t)((rig_leader(r) + i) % 5), BRIEF, true);
 	expect_no_eviction(r);
 }
 
@@ -250,10 +292,13 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(stalled_member_is_excluded),
+		cmocka_unit_test(second_copy_outlasts_a_short_stall),
+		cmocka_unit_test(second_copy_returns_without_holddown),
+		cmocka_unit_test(slow_second_copy_stays),
 		cmocka_unit_test(short_stall_is_tolerated),
 		cmocka_unit_test(idle_disks_are_tested),
 		cmocka_unit_test(disks_may_resume_one_after_another),
-		cmocka_unit_test(two_of_three_stay),
+		cmocka_unit_test(three_of_five_stay),
 		cmocka_unit_test(needed_copy_stays),
 		cmocka_unit_test(paused_process_is_no_stall),
 		cmocka_unit_test(slow_factor_applies),
