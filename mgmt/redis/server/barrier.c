@@ -1,6 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "mgmt/redis/server/barrier.h"
 
+#include "replication/core/time_units.h"
+
+#define GATHER_NS (100 * NSEC_PER_USEC)
+
 static void on_result(struct backend_waiter *w, const struct cairn_result *result)
 {
 	const struct barrier_request *request = CONTAINER(w, struct barrier_request, waiter);
@@ -17,13 +21,33 @@ static void on_result(struct backend_waiter *w, const struct cairn_result *resul
 		all->ended = max_u64(all->ended, barrier->number);
 }
 
+void barriers_want(struct barriers *all, uint64_t number, uint64_t now_ns)
+{
+	if (all->wanted <= all->sent)
+		all->wanted_ns = now_ns;
+	all->wanted = max_u64(all->wanted, number);
+}
+
+static uint32_t first_unused(const struct barriers *all)
+{
+	uint32_t index = 0;
+
+	while (index < BARRIERS_MAX && all->barrier[index].pending != 0)
+		index++;
+	return index;
+}
+
+bool barriers_are_due(const struct barriers *all, bool is_busy, uint64_t now_ns)
+{
+	return all->wanted > all->sent && first_unused(all) < BARRIERS_MAX &&
+	       (!is_busy || now_ns - all->wanted_ns >= GATHER_NS);
+}
+
 struct barrier *barriers_start(struct barriers *all, uint64_t shards, bool is_raft)
 {
-	struct barrier *barrier = all->barrier;
+	must(first_unused(all) < BARRIERS_MAX);
+	struct barrier *barrier = &all->barrier[first_unused(all)];
 
-	while (barrier->pending != 0)
-		if (++barrier == all->barrier + BARRIERS_MAX)
-			return NULL;
 	barrier->all = all;
 	barrier->number = ++all->sent;
 	while (shards != 0) {

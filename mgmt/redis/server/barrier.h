@@ -31,17 +31,21 @@ struct barrier {
 struct barriers {
 	uint32_t node;
 	uint64_t wanted, sent;
+	uint64_t wanted_ns;	     /* since when a barrier has been wanted but not sent */
 	uint64_t ended;		     /* the latest that has passed or failed */
 	uint64_t passed[SHARDS_MAX]; /* the latest that has passed, by shard */
 	struct barrier barrier[BARRIERS_MAX];
 };
 
-/* Returns a barrier that is wanted and must now be sent for these shards, or NULL. */
-struct barrier *barriers_start(struct barriers *all, uint64_t shards, bool is_raft);
+void barriers_want(struct barriers *all, uint64_t number, uint64_t now_ns);
 
-static inline bool barriers_are_wanted(const struct barriers *all)
-{
-	return all->wanted > all->sent;
-}
+/*
+ * Returns whether to send a barrier now. It costs as much as many reads, so a gateway that is busy
+ * first takes in more commands for it to cover.
+ */
+bool barriers_are_due(const struct barriers *all, bool is_busy, uint64_t now_ns);
+
+/* Returns the barrier that is due, with its requests for these shards. The caller sends them. */
+struct barrier *barriers_start(struct barriers *all, uint64_t shards, bool is_raft);
 
 #endif
