@@ -66,6 +66,8 @@ struct guard {
 	uint32_t keys_version;
 	uint8_t flags; /* CHANNEL_ENCRYPTED or 0 */
 	bool outdated; /* the cluster may have newer keys, so only local clients get a response */
+	uint8_t fenced_peers;  /* bitmap: they have missed a revision, and may act on a revoked key
+				*/
 	uint8_t keyless_peers; /* bitmap: they send unsealed frames and accept no handshake */
 	struct inbound *inbound;
 	uint32_t inbound_count, inbound_max, clock_hand;
@@ -77,6 +79,12 @@ struct guard {
 	uint64_t fetchable[GUARD_FETCH_SETS][GUARD_FETCH_WAYS];
 	struct keyring keyring[2];
 };
+
+/* `g` is NULL on a node without a key file. */
+static inline bool guard_fences(const struct guard *g, uint8_t peer)
+{
+	return g && (g->fenced_peers >> peer & 1);
+}
 
 /* `mem` must be 8-byte aligned. The guard rejects everything until it has keys. */
 uint64_t guard_size(const struct guard_config *config);

@@ -34,6 +34,7 @@ struct key_exchange {
 	struct key_mailboxes keys, shared;
 	/* Written by the managing thread. */
 	_Atomic uint64_t current_until_ns; /* from this time on, only local clients are served */
+	_Atomic uint8_t fenced_peers;	   /* see struct guard */
 	/* Written by worker 0. */
 	_Atomic uint8_t keyless_peers; /* see struct guard */
 	/* The view service has its vote, so the voters in its published status are not stale. */

@@ -64,6 +64,9 @@ void seal_refresh(struct tx *tx)
 			guard_switch_keys(g);
 	}
 	g->outdated = tx->base->now_ns >= until_ns;
+	if (board->exchange)
+		g->fenced_peers =
+			atomic_load_explicit(&board->exchange->fenced_peers, memory_order_relaxed);
 }
 
 static void adopt_keys(struct tx *tx)

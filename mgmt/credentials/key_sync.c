@@ -224,6 +224,31 @@ static const struct keyring *consider(struct key_sync *s, const struct keyring *
 	return NULL;
 }
 
+/*
+ * A peer's lease outlasts a revocation if its clock stops. Its requests take effect only with the
+ * help of other nodes, so these refuse it from the time when that lease should have ended.
+ */
+static void fence_outdated_peers(struct key_sync *s)
+{
+	struct paxos *r = &s->paxos;
+
+	for (uint8_t n = 0; n < NODES_MAX; n++) {
+		bool is_exempt = !(r->cluster.peers >> n & 1) || !s->keys.nodes_required;
+
+		if (is_exempt || paxos_has_caught_up(r, n) || s->caught_up_ns[n] == 0) {
+			s->caught_up_ns[n] = r->now_ns;
+			r->fenced &= (uint8_t) ~(1u << n);
+		} else if (r->committed && r->now_ns - s->caught_up_ns[n] >= PAXOS_LEASE_NS) {
+			r->fenced |= (uint8_t)(1u << n);
+		}
+	}
+}
+
+bool key_sync_has_missed_revision(const struct key_sync *s)
+{
+	return s->paxos.is_fenced;
+}
+
 void key_sync_advance(struct key_sync *s, const struct keyring *file)
 {
 	struct paxos *r = &s->paxos;
@@ -237,6 +262,10 @@ void key_sync_advance(struct key_sync *s, const struct keyring *file)
 	/* Where manual peers are needed for a majority, the administrator copies the revision. */
 	paxos_conclude(r, is_manual(s) && !r->unsaved ? 1u << r->node | key_sync_manual(s) : 0,
 		       s->keys.nodes_required ? 0 : keyless);
+	fence_outdated_peers(s);
+	/* A process that is fenced before its first lease has admitted nothing. */
+	r->is_fenced &= s->has_served;
+	s->has_served |= r->current_until_ns != 0;
 }
 
 /* ---- reporting ------------------------------------------------------------------------------- */

@@ -21,7 +21,9 @@ struct key_sync {
 	struct keyring keys;
 	bool changed; /* the caller clears it when it has passed `keys` to the workers */
 
+	bool has_served;		     /* this process has held a lease */
 	uint64_t manual_since_ns[NODES_MAX]; /* since when each peer has run without a key file */
+	uint64_t caught_up_ns[NODES_MAX];    /* when each peer last had this node's revision */
 	uint32_t use_cursor[NODES_MAX];
 	struct keyring scratch;
 	/* By client index: requests under the previous secret, at this node and at any node. */
@@ -49,6 +51,13 @@ void key_sync_init(struct key_sync *s, uint8_t node, const struct keyring *keys,
  */
 void key_sync_begin(struct key_sync *s, const struct key_cluster *cluster, uint64_t now_ns);
 void key_sync_advance(struct key_sync *s, const struct keyring *file);
+
+/*
+ * Returns true if this node has served clients, and a peer has since fenced it for missing a
+ * revision. If its clock may have stopped, it may have admitted requests under a revoked
+ * credential. It must then send no further message, and restart to discard those requests.
+ */
+bool key_sync_has_missed_revision(const struct key_sync *s);
 
 /* Returns the bitmap of the running peers that do not take part, because they have no key file. */
 uint8_t key_sync_manual(const struct key_sync *s);

@@ -14,6 +14,7 @@ enum {
 	MESSAGE_CHUNK = 4,   /* `data` is the text at `offset`; otherwise it is the owner's note */
 	/* See paxos.has_forgotten. Release 0.6.0 ignores it, so MESSAGE_UNSAVED is set too. */
 	MESSAGE_FORGOTTEN = 8,
+	MESSAGE_FENCED = 16, /* the receiver is in paxos.fenced */
 };
 
 /* On the wire: a random salt, this structure up to the end of its data, a zero nonce and a tag. */
@@ -53,6 +54,16 @@ static bool outranks(const struct paxos_acceptor *a, const struct paxos_acceptor
 	if (a->accepted != b->accepted)
 		return a->accepted > b->accepted;
 	return a->serial != b->serial ? a->serial > b->serial : a->digest > b->digest;
+}
+
+static bool has_newer_text(const struct paxos_acceptor *a, const struct paxos_acceptor *b)
+{
+	return a->digest != b->digest && outranks(a, b);
+}
+
+bool paxos_has_caught_up(const struct paxos *s, uint8_t peer)
+{
+	return s->peer[peer].speaks && !has_newer_text(&s->own, &s->peer[peer].state);
 }
 
 static bool is_heard(const struct paxos *s, uint8_t n)
@@ -252,6 +263,7 @@ void paxos_receive(struct paxos *s, uint8_t from, const struct key_mail *mail)
 	p->heard_ns = s->now_ns;
 	p->speaks = true;
 	p->has_forgotten = m.flags & MESSAGE_FORGOTTEN;
+	s->is_fenced |= (m.flags & MESSAGE_FENCED) && has_newer_text(&m.state, &s->own);
 	p->wants = m.wanted_digest == s->own.digest && m.wanted_offset < s->own.text_bytes;
 	p->wanted_offset = m.wanted_offset;
 	if (p->wants)
@@ -307,6 +319,8 @@ bool paxos_output(struct paxos *s, uint8_t to, struct key_mail *ret_mail)
 		m.flags |= MESSAGE_ASK;
 	if (s->has_forgotten)
 		m.flags |= MESSAGE_FORGOTTEN | MESSAGE_UNSAVED;
+	if (s->fenced >> to & 1)
+		m.flags |= MESSAGE_FENCED;
 	if (to == s->fetch.from) {
 		m.wanted_digest = s->fetch.digest;
 		m.wanted_offset = s->fetch.bytes;
@@ -471,7 +485,7 @@ static void renew_lease(struct paxos *s, uint32_t confirming)
 		s->peer[s->node].confirmed_ns = s->now_ns;
 	for (uint8_t n = 0; n < NODES_MAX; n++) {
 		struct paxos_peer *p = &s->peer[n];
-		bool has_newer = p->state.digest != s->own.digest && outranks(&p->state, &s->own);
+		bool has_newer = has_newer_text(&p->state, &s->own);
 
 		if (p->speaks && !may_have_forgotten(s, n) && !has_newer)
 			p->confirmed_ns = max_u64(p->confirmed_ns, p->echo_ns);

@@ -71,6 +71,9 @@ struct paxos {
 	 */
 	bool has_forgotten;
 	bool committed;
+	uint8_t fenced; /* set by the owner: bitmap of the peers that it refuses until they catch up
+			 */
+	bool is_fenced; /* a peer with a newer text has done that to this node */
 	uint64_t current_until_ns; /* PAXOS_LEASE_NS after a majority last had no newer text */
 	uint64_t busy_until_ns;	   /* an exchange is in progress, so step frequently */
 
@@ -132,6 +135,9 @@ bool paxos_output(struct paxos *s, uint8_t to, struct key_mail *ret_mail);
 /* Returns the bitmap of this node and the peers that it is exchanging messages with. */
 uint32_t paxos_reachable(const struct paxos *s);
 bool paxos_is_quorum(const struct paxos *s, uint32_t nodes);
+
+/* Returns true if the peer has reported this node's text, or a higher-ranking one. */
+bool paxos_has_caught_up(const struct paxos *s, uint8_t peer);
 
 /* For an owner that must accept its text without a round. */
 uint64_t paxos_next_ballot(const struct paxos *s);

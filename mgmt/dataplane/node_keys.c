@@ -15,6 +15,7 @@
 #include <unistd.h>
 
 #include "dataplane/auth/secret_file.h"
+#include "mgmt/common/config_reads.h"
 #include "mgmt/common/ctl_proto.h"
 #include "mgmt/common/log.h"
 #include "mgmt/credentials/key_history.h"
@@ -46,7 +47,7 @@ struct snapshot {
 	struct key_cluster cluster;
 	uint64_t forgotten; /* see struct key_ballots */
 	bool unsaved, committed, has_manual_peers;
-	bool is_current, is_busy;
+	bool is_current, is_busy, must_restart;
 };
 
 /* Owned by the main thread, except where the mutex applies. */
@@ -374,6 +375,13 @@ static void step(struct node *node, const struct keyring *file)
 	key_sync_advance(&k->sync, file);
 }
 
+/* Needs the mutex. */
+static bool must_restart(const struct node *node)
+{
+	return config_confirms_reads(node->config) &&
+	       key_sync_has_missed_revision(&node->keys->sync);
+}
+
 /* Passes the result of a step to the workers and the peers. Needs the mutex. */
 static void announce(struct node *node)
 {
@@ -383,7 +391,10 @@ static void announce(struct node *node)
 		post(k);
 	atomic_store_explicit(&k->exchange.current_until_ns, k->sync.paxos.current_until_ns,
 			      memory_order_release);
-	send_mail(node, &k->sync.paxos, &k->exchange.keys);
+	atomic_store_explicit(&k->exchange.fenced_peers, k->sync.paxos.fenced,
+			      memory_order_relaxed);
+	if (!must_restart(node)) /* the peers must keep this process fenced */
+		send_mail(node, &k->sync.paxos, &k->exchange.keys);
 }
 
 /* It adopts revocations too, but the node casts no vote until the main thread has stored them. */
@@ -559,14 +570,22 @@ void node_keys_watch(struct node *node)
 	if (saved && memcmp(&k->seen.own, &k->sync.paxos.own, sizeof(k->seen.own)) == 0)
 		k->sync.paxos.unsaved = false;
 	announce(node);
+	k->seen.must_restart = must_restart(node);
 	pthread_mutex_unlock(&k->mutex);
 
+	if (k->seen.must_restart)
+		log_event(LOG_LEVEL_WARNING, "keys_missed", "serial=%u", k->seen.keys.serial);
 	advance_shared(node);
 	if (k->excused_ns == 0)
 		k->excused_ns = k->seen.now_ns;
 	report(k, reconcile_file(k, path));
 	for (uint32_t why = 0; why < GUARD_REJECTION_COUNT; why++)
 		log_rejections(node, (enum guard_rejection)why, k->seen.now_ns);
+}
+
+bool node_keys_need_restart(const struct node *node)
+{
+	return node->keys && node->keys->seen.must_restart;
 }
 
 bool node_is_exchanging_keys(const struct node *node)

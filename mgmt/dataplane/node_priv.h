@@ -194,6 +194,7 @@ void node_floor_write(const struct node *node, uint32_t floor, bool forgot);
 /* node_keys_start loads the key file and returns 0, or -EINVAL and *p. _watch reloads it. */
 int node_keys_start(struct node *node, struct problem *p);
 void node_keys_watch(struct node *node);
+bool node_keys_need_restart(const struct node *node); /* see key_sync_has_missed_revision */
 
 /* Ends the thread that renews the key file's lease, if any. Call before the workers stop. */
 void node_keys_stop(struct node *node);

@@ -242,6 +242,18 @@ static void outdated_node_serves_no_named_client(void **state)
 	assert_int_equal(run(SHOP, WIRE_GET, "shop/a"), STATUS_OK);
 }
 
+static void fenced_node_commits_nothing(void **state)
+{
+	(void)state;
+	assert_int_equal(run(SHOP, WIRE_PUT, "shop/a"), STATUS_OK);
+	exchange.fenced_peers = 1;
+	submit(SHOP, "shop/a", (struct client_op) { .type = WIRE_PUT, .server = 0 });
+	assert_int_not_equal(finish(), STATUS_OK);
+	exchange.fenced_peers = 0;
+	rig_turn(200 * MS);
+	assert_int_equal(run(SHOP, WIRE_PUT, "shop/a"), STATUS_OK);
+}
+
 static void outdated_node_serves_no_anonymous_client(void **state)
 {
 	(void)state;
@@ -733,6 +745,7 @@ int main(void)
 						teardown),
 		cmocka_unit_test_setup_teardown(outdated_node_serves_no_anonymous_client, setup,
 						teardown),
+		cmocka_unit_test_setup_teardown(fenced_node_commits_nothing, setup, teardown),
 		cmocka_unit_test_setup_teardown(denial_outweighs_a_silent_node, setup, teardown),
 		cmocka_unit_test_setup_teardown(previous_secret_is_reported, setup, teardown),
 		cmocka_unit_test_setup_teardown(sessions_are_isolated, setup, teardown),

@@ -713,6 +713,52 @@ static void forgotten_promise_completes_no_round(void **state)
 		assert_null(keyring_find(&node[n].sync.keys, 1));
 }
 
+static void paused_node_is_fenced_until_it_restarts(void **state)
+{
+	uint64_t paused_ns;
+
+	(void)state;
+	start(3, 1);
+	run(3 * SECOND);
+	paused_ns = now_ns;
+	node[2].paused = UINT32_MAX;
+	begin_edit(&node[0], 1);
+	while (client[1] != REMOVED)
+		run(1);
+	assert_int_equal(node[0].sync.paxos.fenced & node[1].sync.paxos.fenced, 1u << 2);
+
+	client[1] = IN_DOUBT; /* the node still has its lease */
+	node[2].lag_ns = now_ns - paused_ns;
+	node[2].paused = 0;
+	for (uint32_t i = 0; i < SECOND && keyring_find(&node[2].sync.keys, 1); i++)
+		run(1);
+	assert_true(key_sync_has_missed_revision(&node[2].sync));
+
+	node[2].stored = base;
+	node[2].ballots = (struct key_ballots) { 0 };
+	node[2].lag_ns = 0;
+	boot(2);
+	run(2 * SECOND);
+	expect_agreement();
+	for (uint8_t n = 0; n < node_count; n++) {
+		assert_int_equal(node[n].sync.paxos.fenced, 0);
+		assert_false(key_sync_has_missed_revision(&node[n].sync));
+	}
+}
+
+static void timely_and_silent_nodes_are_not_fenced(void **state)
+{
+	(void)state;
+	start(3, 1);
+	run(3 * SECOND);
+	begin_edit(&node[0], 1);
+	run(SECOND);
+	node[2].side = true;
+	run(10 * SECOND);
+	for (uint8_t n = 0; n < node_count; n++)
+		assert_true(node[n].sync.paxos.fenced == 0 && !node[n].sync.paxos.is_fenced);
+}
+
 static void stale_disk_relearns_among_keyless_peers(void **state)
 {
 	(void)state;
@@ -774,6 +820,8 @@ int main(void)
 		cmocka_unit_test_setup(stale_voters_prove_nothing, setup),
 		cmocka_unit_test_setup(stale_disk_relearns_from_every_majority, setup),
 		cmocka_unit_test_setup(forgotten_promise_completes_no_round, setup),
+		cmocka_unit_test_setup(paused_node_is_fenced_until_it_restarts, setup),
+		cmocka_unit_test_setup(timely_and_silent_nodes_are_not_fenced, setup),
 		cmocka_unit_test_setup(stale_disk_relearns_among_keyless_peers, setup),
 		cmocka_unit_test_setup(new_cluster_has_nothing_to_relearn, setup),
 	};
