@@ -7,7 +7,7 @@ import sys
 from pathlib import Path
 
 sys.path.insert(1, str(Path(__file__).resolve().parents[2]))
-from harness.lab import Lab, expect, main, note
+from harness.lab import Lab, expect, main, note, until
 
 
 def confirm(lab, node):
@@ -38,15 +38,38 @@ def cut_off(lab):
     lab.serving()
 
 
+def expect_modes(lab, confirming):
+    """Health and cluster info name each node's mode."""
+    names = [f"node{n}" for n in range(3)]
+    wanted = {mode: nodes for mode, nodes in (("confirmed", names[:confirming]),
+                                              ("lease", names[confirming:])) if nodes}
+    modes = lab.ctl("cluster", "info", "-o", "json", code=0).json()["read_modes"]
+    expect({m["mode"]: m["nodes"] for m in modes} == wanted, modes)
+    line = f"confirmed, because [cluster] reads selects it ({', '.join(names[:confirming])})"
+    expect(line in lab.ctl("health").err and line in lab.ctl("cluster", "info", code=0).out, line)
+
+
+def gateway_reads_directly(lab):
+    def read_everywhere_and_count():
+        for gateway in range(3):
+            got = lab.ctl("redis", "get", "k", *lab.socket(gateway), code=0).out
+            expect(got == "after\n", f"gateway {gateway} reads the new value, not {got}")
+        return any(lab.metric("cairn_redis_direct_reads_total", node) for node in range(3))
+
+    until(read_everywhere_and_count, 20, "a gateway reads directly after its barrier")
+
+
 def test(build, _args):
     with Lab(build) as lab:
         lab.up()
         for node in range(3):
             confirm(lab, node)
             read_everywhere(lab, f"confirmed-{node}")
+            expect_modes(lab, node + 1)
         note("each node confirms its reads")
         cut_off(lab)
         read_everywhere(lab, "after")
+        gateway_reads_directly(lab)
 
 
 main(test)

@@ -238,6 +238,29 @@ static void warnings_have_their_reasons(void **state)
 	json_decref(h);
 }
 
+static void expect_read_mode(const char *mode, const char *reason)
+{
+	json_t *h = api_health(&view);
+
+	expect_text(h, "read_mode.mode", mode);
+	expect_text(h, "read_mode.reason", reason);
+	json_decref(h);
+}
+
+static void the_read_mode_has_a_reason(void **state)
+{
+	(void)state;
+	expect_read_mode("confirmed", "unknown_machine");
+	config.machine = MACHINE_PHYSICAL;
+	expect_read_mode("lease", "physical_machine");
+	config.machine = MACHINE_VIRTUAL;
+	expect_read_mode("confirmed", "virtual_machine");
+	service.conf.voters = 3;
+	expect_read_mode("lease", "every_majority");
+	config.cluster_reads = CONFIG_READS_LEASE;
+	expect_read_mode("lease", "configured");
+}
+
 static bool passes_health_check(void)
 {
 	json_t *h = api_health(&view);
@@ -961,6 +984,7 @@ int main(void)
 		cmocka_unit_test_setup(a_name_that_is_taken_is_named, make_node),
 		cmocka_unit_test_setup(an_older_dataplane_is_named, make_node),
 		cmocka_unit_test_setup(a_suspect_yields_only_to_a_live_member, make_node),
+		cmocka_unit_test_setup(the_read_mode_has_a_reason, make_node),
 		cmocka_unit_test_setup(one_name_for_all, make_node),
 		cmocka_unit_test_setup(another_engine_is_named, make_node),
 		cmocka_unit_test_setup(a_copied_disk_is_named, make_node),
