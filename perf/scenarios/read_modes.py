@@ -2,9 +2,9 @@
 # SPDX-License-Identifier: Apache-2.0
 """Compare confirmed reads, the default on virtual machines, with reads under a lease.
 
-Two clusters of three nodes differ only in [cluster] reads, and all clients use the first node. Each
-ratio is to the cluster with leases, except in the row that compares a lone read with etcd's. The
-pipelined gateway rows also run on Redis, and on Valkey if it is installed."""
+Two clusters of three nodes differ only in [cluster] reads, and all clients use one node.
+Each ratio is to the cluster with leases, except in the row that compares a lone read with etcd's.
+The gateway rows of compare.py also run on Redis, and on Valkey if it is installed."""
 import argparse
 import functools
 import os
@@ -41,9 +41,9 @@ def closed_loop(request: str, in_flight: int, secs: float, *options: str) -> Tak
         [*server.closed_loop(request, in_flight, WARMUP_SECS, secs), *options], secs)
 
 
-def pipelines(connections: int, depth: int, secs: float) -> Take:
+def pipelines(connections: int, depth: int, secs: float, request: str = "get") -> Take:
     return lambda server: server.measure(
-        server.kv_load("get", connections, depth, WARMUP_SECS, secs), secs)
+        server.kv_load(request, connections, depth, WARMUP_SECS, secs), secs)
 
 
 def both_modes(name: str, title: str, take: Take, engine: str = "hermes") -> Row:
@@ -59,21 +59,27 @@ def with_peers(row: Row, peers: list[str]) -> Row:
 def all_rows(secs: float, peers: list[str]) -> list[Row]:
     """Rows that use the same servers are adjacent."""
     return [
-        both_modes("libcairn-64", "libcairn, 64 in flight", library(64, secs)),
+        both_modes("libcairn-64", "libcairn: GET, 64 in flight", library(64, secs)),
         both_modes("ycsb-b", "YCSB B, 1,024 in flight",
                    closed_loop("ycsb b", 1024, secs, "--servers", "0")),
-        both_modes("libcairn-1", "libcairn, 1 in flight", library(1, secs)),
-        both_modes("gateway-1", "Gateway, 1 connection", pipelines(1, 1, secs)),
-        both_modes("gateway-50", "Gateway, 50 connections", pipelines(50, 1, secs)),
-        with_peers(both_modes("gateway-16", "Gateway, 16 pipelines of 16",
+        both_modes("libcairn-1", "libcairn: GET, 1 in flight", library(1, secs)),
+        both_modes("gateway-1", "Gateway: GET, 1 connection", pipelines(1, 1, secs)),
+        both_modes("gateway-50", "Gateway: GET, 50 connections", pipelines(50, 1, secs)),
+        with_peers(both_modes("gateway-16", "Gateway: GET, 16 pipelines of 16",
                               pipelines(16, 16, secs)), peers),
-        with_peers(both_modes("gateway-128", "Gateway, 16 pipelines of 128",
+        with_peers(both_modes("gateway-128", "Gateway: GET, 16 pipelines of 128",
                               pipelines(16, 128, secs)), peers),
-        Row("etcd-1", "libcairn, 1 in flight, against etcd", "",
+        with_peers(both_modes("set-64", "Gateway: SET, 64 connections",
+                              pipelines(64, 1, secs, "put")), peers),
+        with_peers(both_modes("set-16", "Gateway: SET, 16 pipelines of 16",
+                              pipelines(16, 16, secs, "put")), peers),
+        with_peers(both_modes("set-1", "Gateway: SET, one pipeline of 64",
+                              pipelines(1, 64, secs, "put")), peers),
+        Row("etcd-1", "GET, 1 in flight, against etcd", "",
             [Side(CONFIRMED, f"hermes {CONFIRMED}", library(1, secs)),
              Side("etcd", "etcd", closed_loop("get", 1, secs), True)], "p50_us"),
-        both_modes("raft-64", "Raft: libcairn, 64 in flight", library(64, secs), "raft"),
-        both_modes("raft-gateway-16", "Raft: gateway, 16 pipelines of 16",
+        both_modes("raft-64", "Raft: GET, 64 in flight", library(64, secs), "raft"),
+        both_modes("raft-gateway-16", "Raft gateway: GET, 16 pipelines of 16",
                    pipelines(16, 16, secs), "raft")]
 
 
