@@ -5,6 +5,7 @@
  */
 #include "dataplane/service/service.h"
 
+#include "dataplane/auth/guard.h"
 #include "dataplane/base/key_board.h"
 #include "replication/membership/cadence.h"
 #include "replication/membership/capacities.h"
@@ -403,6 +404,8 @@ void view_service_receive(struct view_service *s, const struct frame_info *info,
 			return;
 		}
 		s->base->count.rx_messages++;
+		if (m.type == MEMBERSHIP_CONFIRM && guard_fences(s->base->guard, h->from))
+			continue;
 		if (m.type == GOSSIP_TYPE || m.type == KEY_MAIL_TYPE || m.type == PULSE_TYPE ||
 		    m.type == SHARED_MAIL_TYPE)
 			view_service_gossip(s, h, &m);
