@@ -196,8 +196,10 @@ static void forget_owner(struct membership *m, const struct membership_state *ne
 	for (uint8_t n = 0; n < NODES_MAX; n++) {
 		const struct membership_node *now = &m->agreed.node[n];
 		bool known = now->disk_id != 0 && now->disk_id == next->node[n].disk_id;
+		/* A starting node hears probes before it accepts reports or applies its log. */
+		uint32_t heard = m->peer_disk_id[n] != 0 ? m->peer_disk_id[n] : m->life[n].disk_id;
 		bool named = now->want != WANT_NONE && now->disk_id == 0 &&
-			     next->node[n].disk_id == m->peer_disk_id[n];
+			     next->node[n].disk_id == heard;
 
 		if (known || named ||
 		    (now->want == next->node[n].want && now->disk_id == 0 &&

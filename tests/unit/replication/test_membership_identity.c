@@ -106,6 +106,34 @@ static void last_life_went_on(void **state)
 	}
 }
 
+/* Applying its log must not make a restarted voter forget what it has heard since its start. */
+static void restarted_voter_detects_a_copy(void **state)
+{
+	struct rig *r = served(3, ENGINE_RAFT);
+	uint8_t third = rig_leader(r), node = (uint8_t)((third + 1) % 3);
+	uint8_t voter = (uint8_t)((third + 2) % 3);
+	struct rig_copy copy = rig_copy(r, node);
+
+	(void)state;
+	again(r, voter); /* the node's log grows */
+	rig_kill(r, voter);
+	r->cut[voter][node] = r->cut[voter][third] = true;
+	rig_start(r, voter);
+	rig_run(r, 20 * RIG_MS);
+	assert_int_equal(self(r, voter), LIFE_ASKS);
+
+	rig_kill(r, node);
+	rig_run(r, RIG_MS);
+	rig_isolate(r, voter, false);
+	rig_run(r, SECOND);
+	rig_cut(r, node, third, true);
+	rig_put_back(r, node, copy, true);
+	rig_start(r, node);
+	rig_run(r, SECOND);
+	assert_int_equal(r->node[node].notes[NOTE_OLD_COPY], 1);
+	rig_destroy(r);
+}
+
 /*
  * All start from their disks, one of them an older copy: the logs of the others name a life of its
  * that it does not know. The cluster begins with the intact ones; it copies.
@@ -954,6 +982,7 @@ int main(void)
 		cmocka_unit_test(stale_only_voter_keeps_asking),
 		cmocka_unit_test(incarnation_was_used),
 		cmocka_unit_test(last_life_went_on),
+		cmocka_unit_test(restarted_voter_detects_a_copy),
 		cmocka_unit_test(all_restart_with_a_copy),
 		cmocka_unit_test(last_member_is_a_copy),
 		cmocka_unit_test(clone_is_refused),
