@@ -1,10 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "tests/sim/sim_freeze.h"
 
+#include "replication/replica_inspect.h"
 #include "tests/sim/sim.h"
 
-#define RETRY_NS    50000ull /* a freeze waits for a client that has an update in flight */
-#define RETRIES_MAX 40u	     /* on average */
+/* A freeze waits for a promising victim, but takes any after RETRIES_MAX tries on average. */
+#define RETRIES_MAX	40u
+#define CLIENT_RETRY_NS 50000ull
 
 static uint32_t machine_of_client(const struct sim *s, uint32_t client)
 {
@@ -27,17 +29,33 @@ static struct script_event draw_freeze(struct sim *s, uint32_t machine, uint64_t
 	return e;
 }
 
+/* Whether the node could serve a read if it trusted its clock, and all others could go on. */
+static bool is_ready_victim(struct sim *s, uint8_t node)
+{
+	bool has_lease = false;
+
+	for (uint8_t n = 0; n < s->plan.nodes; n++)
+		if (!sim_node_runs(s, n) || (sim_view_holds(s, n) && !sim_view_member(s, n)))
+			return false;
+	for (uint16_t shard = 0; sim_node_holds(s, node) && shard < s->plan.shards; shard++)
+		has_lease |= replica_lease_end_ns(sim_node_replica(s, node, shard)) >
+			     sim_node_clock(s, node);
+	return has_lease;
+}
+
 uint64_t sim_freeze_draw_node(struct sim *s, uint8_t node)
 {
+	bool takes_any = rng_below(&s->fault_rng, RETRIES_MAX) == 0;
+
 	for (uint8_t i = 0; i < s->plan.nodes; i++) {
 		uint8_t next = (uint8_t)((node + i) % s->plan.nodes);
 
-		if (sim_node_is_virtual(s, next)) {
+		if (sim_node_is_virtual(s, next) && (takes_any || is_ready_victim(s, next))) {
 			sim_fault_happen(s, draw_freeze(s, next, s->plan.node_freeze.length_ns));
-			break;
+			return SIM_NEVER;
 		}
 	}
-	return SIM_NEVER;
+	return takes_any ? SIM_NEVER : s->now_ns + s->plan.service.heartbeat_ns;
 }
 
 /*
@@ -74,7 +92,7 @@ uint64_t sim_freeze_draw_client(struct sim *s)
 			return SIM_NEVER;
 		}
 	}
-	return takes_any ? SIM_NEVER : s->now_ns + RETRY_NS;
+	return takes_any ? SIM_NEVER : s->now_ns + CLIENT_RETRY_NS;
 }
 
 /* ---- freezing and thawing -------------------------------------------------------------------- */
@@ -133,6 +151,14 @@ bool sim_freeze_loses(const struct sim *s, const struct sim_delivery *delivery)
 		delivery->from < s->plan.nodes ? FREEZE_LOSES_NODES : FREEZE_LOSES_CLIENTS;
 
 	return sim_freeze_is_frozen(s, delivery->to) && (s->freeze[delivery->to].loses & sender);
+}
+
+bool sim_freeze_has_frozen_client(const struct sim *s)
+{
+	for (uint32_t client = 0; client < s->plan.clients; client++)
+		if (sim_freeze_is_frozen(s, machine_of_client(s, client)))
+			return true;
+	return false;
 }
 
 uint32_t sim_freeze_resuming_node(const struct sim *s)

@@ -37,6 +37,7 @@ void sim_freeze_inject(struct sim *s, const struct script_event *e);
 void sim_freeze_thaw(struct sim *s, uint32_t machine);
 
 bool sim_freeze_is_frozen(const struct sim *s, uint32_t machine);
+bool sim_freeze_has_frozen_client(const struct sim *s);
 bool sim_freeze_loses(const struct sim *s, const struct sim_delivery *delivery);
 
 /* Return the true time, less what the machine's wall clock has lost. */
