@@ -168,6 +168,9 @@ static void a_stale_disk_confirms_and_grants_nothing(void **state)
 	assert_true(confirms(r, 0));
 	r->node[1].service->self.forgot = true;
 	r->node[1].stale_disk = true;
+	assert_true(
+		confirms(r, 0)); /* an earlier process found that, and Raft has its vote again */
+	r->node[1].service->restart_told = true;
 	const uint64_t grants = counters->grants_sent;
 
 	assert_false(await(r, 0, next_round(r, 0), 3 * r->config.heartbeat_ns));
