@@ -19,6 +19,7 @@ struct primary {
 	bool is_attached; /* it has done so */
 	struct changes changes;
 	struct hold hold;
+	uint64_t ticket; /* of the round whose barrier is unanswered, or 0 under the lease */
 	struct compare compare;
 	bool is_dirty;	       /* the log has something to send */
 	bool is_busy;	       /* a long script made the server refuse the latest barrier */
