@@ -39,6 +39,7 @@ struct request {
 	uint64_t id; /* 0: free */
 	uint8_t client, shard, type, key;
 	bool ok;
+	uint8_t asked_early;	      /* bitmap of the nodes that it was sent to before the OK */
 	struct op_ts ts;	      /* of the OK */
 	uint64_t number;	      /* INCR's */
 	uint32_t answered[NODES_MAX]; /* incarnation that gave a definite answer; its status: */
@@ -432,6 +433,8 @@ static void request_frame(struct sim *s, uint32_t client, const struct wire_head
 		s->watch->used[s->watch->requests] = q;
 		must(++s->watch->requests < REQUEST_SLOTS / 8 * 7);
 	}
+	if (!q->ok && h->to < NODES_MAX)
+		q->asked_early |= sim_bit(h->to);
 	if (q->key != key || q->type != m->type)
 		sim_violation(s, "client %u uses request id %llu for two requests", client,
 			      (unsigned long long)m->id);
@@ -542,9 +545,10 @@ static bool was_replicated(struct sim *s, uint8_t node, const struct request *q,
  * is_late: a refusal that a majority has confirmed was true then. It may leave when its node is out
  * and another one has executed the request since: for clients it settles nothing (retry.c, rule 3).
  */
-static bool is_late(const struct sim *s, uint8_t node)
+static bool is_late(const struct sim *s, uint8_t node, const struct request *q)
 {
-	return sim_node_is_virtual(s, node) && !sim_is_raft(s) && !sim_view_member(s, node);
+	return sim_node_is_virtual(s, node) && !sim_is_raft(s) && !sim_view_member(s, node) &&
+	       (q->asked_early & sim_bit(node));
 }
 
 /* on_update_answer: S-CACHE: one request, one answer; OK is the same wherever it is asked for. */
@@ -576,7 +580,7 @@ static void on_update_answer(struct sim *s, uint8_t node, struct request *q,
 			      "%u, and was at %s",
 			      (unsigned long long)q->id, q->client, ts_text(second, m->ts), node,
 			      ts_text(first, q->ts));
-	if (q->ok && m->status != STATUS_OK && !again && !is_late(s, node))
+	if (q->ok && m->status != STATUS_OK && !again && !is_late(s, node, q))
 		sim_violation(s,
 			      "S-ONCE: node %u answers request %llu of client %u with %s, which "
 			      "took effect before",
