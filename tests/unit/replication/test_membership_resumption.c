@@ -333,6 +333,21 @@ static void evidence_of_0_5_0_is_readable_with_and_without_an_origin(void **stat
 	assert_true(evidence_mark(&leader) == 0x300000000 && leader.self.entries == 500);
 }
 
+/* Each start lengthens the log, until it is as long as the one that a peer remembers. */
+static void a_log_that_has_lost_every_view_keeps_its_origin(void **state)
+{
+	static struct membership_actions actions;
+
+	(void)state;
+	memset(&leader, 0, sizeof(leader));
+	leader.self.counted = leader.self.suspect = true;
+	leader.self.began = 4;
+	leader.health.mark = 19;
+	evidence_keep_origin(&leader, &actions);
+	assert_int_equal(actions.count, 1);
+	assert_int_equal(evidence_mark(&leader), 4);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -352,6 +367,7 @@ int main(void)
 		cmocka_unit_test_setup(a_source_that_returns_keeps_its_first_position, set_up),
 		cmocka_unit_test(a_reconciled_member_stands_for_an_intact_one),
 		cmocka_unit_test(evidence_of_0_5_0_is_readable_with_and_without_an_origin),
+		cmocka_unit_test(a_log_that_has_lost_every_view_keeps_its_origin),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
