@@ -86,6 +86,23 @@ static inline void sampler_reply(struct sampler *s, uint64_t now_ns, uint64_t se
 		sampler_end_request(s, now_ns, session, m);
 }
 
+/*
+ * Call when a frame is held for a confirmation. If it returns true, the sampled read has just been
+ * answered, and its time runs on until sampler_release_read.
+ */
+static inline bool sampler_hold_read(struct sampler *s)
+{
+	bool was_answered = s->read_ends;
+
+	s->read_ends = false;
+	return was_answered;
+}
+
+static inline void sampler_release_read(struct sampler *s)
+{
+	s->read_ends = s->stamps = true;
+}
+
 /* ---- replicated updates ---------------------------------------------------------------------- */
 
 /* Returns whether a sample is due. If so, call sampler_update when sending an update. */

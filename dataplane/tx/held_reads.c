@@ -11,6 +11,7 @@ struct held_frame {
 	uint64_t merged_shards; /* those of its merged responses; frame.shard has the single ones */
 	uint64_t unconfirmed;	/* bitmap of shards */
 	uint64_t timeout_ns;
+	bool has_sample;	     /* of the read latency */
 	uint64_t round;		     /* Hermes */
 	uint64_t ticket[SHARDS_MAX]; /* Raft, by shard */
 	uint8_t payload[FRAME_PAYLOAD_MAX];
@@ -86,6 +87,7 @@ bool held_reads_add(struct tx *tx, const struct leased_frame *frame, const uint8
 	f->merged_shards = tx->merged_shards;
 	f->unconfirmed = shards_of(tx, frame);
 	f->timeout_ns = tx->base->now_ns + tx->base->config.membership.lease_ns;
+	f->has_sample = sampler_hold_read(&tx->base->sampler);
 	memcpy(f->payload, payload, frame->bytes);
 	request_confirmation(tx, f);
 	f->next = NULL;
@@ -132,6 +134,8 @@ uint32_t held_reads_release(struct tx *tx)
 			break;
 		tx_send_held(tx, &f->frame, f->payload, f->unconfirmed >> f->frame.shard & 1,
 			     (f->unconfirmed & f->merged_shards) != 0);
+		if (f->has_sample)
+			sampler_release_read(&tx->base->sampler);
 		h->oldest = f->next;
 		f->next = h->free;
 		h->free = f;

@@ -13,6 +13,9 @@ static struct responses {
 	uint32_t frames, with_old, refusals;
 } seen;
 
+static struct latency_worker stages[NODES];
+static struct latency_ops times[NODES];
+
 static void to_client(uint8_t from, const uint8_t *payload, uint32_t bytes)
 {
 	uint32_t offset = WIRE_HEADER_BYTES;
@@ -66,8 +69,11 @@ static uint8_t start_cluster(uint8_t engine, uint8_t founders, bool has_joiner)
 	uint8_t node = 0;
 
 	make_rig_of(engine, founders, 0, WORKERS, has_joiner);
-	for (uint8_t n = 0; n < rig.count; n++)
+	for (uint8_t n = 0; n < rig.count; n++) {
 		rig.node[n].config.confirm = &rig.node[n].confirm;
+		rig.node[n].config.latency = &stages[n];
+		rig.node[n].config.latency_ops = &times[n];
+	}
 	start_all(founders);
 	await((uint8_t)((1u << founders) - 1));
 	turn(300 * MS);
@@ -120,6 +126,20 @@ static void a_paused_node_returns_no_stale_value(void **state)
 	}
 }
 
+static void the_latency_includes_the_confirmation(void **state)
+{
+	uint8_t node = start_cluster(ENGINE_HERMES, 3, false);
+	const struct latency *gets = &times[node].op[latency_op_of(WIRE_GET)];
+
+	(void)state;
+	turn(100 * MS);
+	memset(times, 0, sizeof(times));
+	assert_int_equal(read_as(node, FORM_GET).with_old, 1);
+	assert_int_equal(latency_count(gets), 1);
+	assert_true(latency_mean_us(gets) > TURN_NS / 2000);
+	end_rig();
+}
+
 static void one_or_two_voters_read_locally(void **state)
 {
 	(void)state;
@@ -160,6 +180,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(a_paused_node_returns_no_stale_value),
+		cmocka_unit_test(the_latency_includes_the_confirmation),
 		cmocka_unit_test(one_or_two_voters_read_locally),
 		cmocka_unit_test(a_third_voter_ends_local_reads),
 	};
