@@ -25,6 +25,10 @@ if not meson.is_cross_build() and get_option('b_sanitize') == 'none'
       args: [files('old_backup.py'), meson.project_build_root()],
       suite: ['smoke', 'upgrade'], env: ['CAIRN_SMOKE_ENGINE=' + engine, 'CAIRN_SMOKE_TOLERANT=1'],
       is_parallel: false, timeout: 300, depends: upgrade_programs)
+    test('upgrade_witness_copies_' + engine, python,
+      args: [files('witness_copies.py'), meson.project_build_root()],
+      suite: ['smoke', 'upgrade'], env: ['CAIRN_SMOKE_ENGINE=' + engine, 'CAIRN_SMOKE_TOLERANT=1'],
+      is_parallel: false, timeout: 300, depends: upgrade_programs)
     test('upgrade_revocation_' + engine, python,
       args: [files('revocation.py'), meson.project_build_root()],
       suite: ['smoke', 'upgrade'], env: ['CAIRN_SMOKE_ENGINE=' + engine, 'CAIRN_SMOKE_TOLERANT=1'],
