@@ -402,7 +402,6 @@ static uint8_t askable(const struct membership *m)
 void identity_send(struct membership *m, struct membership_actions *a)
 {
 	uint8_t to = askable(m) | m->strangers;
-	bool is_current = m->current && !m->self.suspect && !identity_is_stale(m, m->config.node);
 	struct membership_question q = {
 		.life = m->config.life,
 		.previous_life = m->config.previous_life,
@@ -423,7 +422,7 @@ void identity_send(struct membership *m, struct membership_actions *a)
 			    (identity_is_stale(m, m->config.node) ? QUESTION_FORGOT : 0) |
 			    (m->self.suspect ? QUESTION_SUSPECT : 0) |
 			    (m->self.overridden ? QUESTION_OVERRIDDEN : 0) |
-			    (is_current ? QUESTION_CURRENT : 0) |
+			    (trust_is_current(m) ? QUESTION_CURRENT : 0) |
 			    (trust_lacks_second_copy(m) ? QUESTION_LACKS_COPY : 0) |
 			    (m->evidence.alarms >> m->config.node & 1 ? QUESTION_EVIDENCE : 0) |
 			    (split_brain_has_data(m) ? QUESTION_DATA : 0));

@@ -30,9 +30,12 @@ bool membership_wait_is_unlimited(const struct membership *m);
 
 /* The remaining functions are internal to the view service. */
 
+/* Whether this node has known a leader since it started, and its disk is trusted and not stale. */
+bool trust_is_current(const struct membership *m);
+
 /*
- * Whether this node is suspect, and its log shows that some write may be only on absent nodes and
- * on one suspect disk.
+ * Whether this node's log shows that some write may be only on absent nodes and on one suspect
+ * disk. Trusted nodes judge that too, because the suspect disk may have lost what shows it.
  */
 bool trust_lacks_second_copy(const struct membership *m);
 

@@ -265,6 +265,26 @@ static void lagging_raft_voter_is_no_second_copy(void **state)
 	rig_destroy(r);
 }
 
+/* Node 0 has lost the view without node 2, but node 2 logged that view before it stopped. */
+static void trusted_node_reports_the_missing_copy(void **state)
+{
+	const struct membership_command drain = { .verb = VERB_DRAIN, .node = 2 };
+	struct rig *r = create(3, false);
+	struct rig_copy copy = rig_copy(r, 0);
+
+	(void)state;
+	assert_int_equal(rig_command(r, 0, drain), COMMAND_DONE);
+	assert_true(rig_until(r, is_writable, 3, SOON));
+	rig_run(r, SOON);
+	kill_all(r);
+	r->node[0].records = copy.records;
+	boot(r, 1);
+	rig_start(r, 2);
+	assert_false(rig_until(r, rig_led, 0, 3 * SUSPECT_WAIT));
+	expect_unlimited_wait(r, 2);
+	rig_destroy(r);
+}
+
 /* Both members return, but node 1 fails again before they have compared their disks. */
 static void timer_trusts_no_unreconciled_member(void **state)
 {
@@ -470,6 +490,7 @@ int main(void)
 		cmocka_unit_test(default_waits_once_and_then_resumes),
 		cmocka_unit_test(timer_gives_up_no_second_copy),
 		cmocka_unit_test(lagging_raft_voter_is_no_second_copy),
+		cmocka_unit_test(trusted_node_reports_the_missing_copy),
 		cmocka_unit_test(timer_trusts_no_unreconciled_member),
 		cmocka_unit_test(lossy_waits_for_the_missing_node),
 		cmocka_unit_test(resume_covers_only_the_running_processes),
