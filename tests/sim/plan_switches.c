@@ -475,7 +475,7 @@ static uint64_t failover_ns(const struct plan_service *v)
 /* A frozen client returns after the nodes may have evicted its session. */
 static void freeze_machines(struct plan *p, struct rng *r)
 {
-	p->node_freeze = recurring(p, r, 2, 5);
+	p->node_freeze = recurring(p, r, 5, 20);
 	p->node_freeze.length_ns = failover_ns(&p->service);
 	p->client_freeze = recurring(p, r, 3, 12);
 	p->client_freeze.length_ns = p->service.election_ns * PICK(r, 2, 5, 10);

@@ -29,14 +29,17 @@ static struct script_event draw_freeze(struct sim *s, uint32_t machine, uint64_t
 	return e;
 }
 
-/* Whether the node could serve a read if it trusted its clock, and all others could go on. */
+/* Whether the node could serve a read if it trusted its clock, and two peers could go on. */
 static bool is_ready_victim(struct sim *s, uint8_t node)
 {
+	uint32_t peers = 0;
 	bool has_lease = false;
 
 	for (uint8_t n = 0; n < s->plan.nodes; n++)
-		if (!sim_node_runs(s, n) || (sim_view_holds(s, n) && !sim_view_member(s, n)))
-			return false;
+		peers += n != node && sim_node_runs(s, n) &&
+			 (!sim_view_holds(s, n) || sim_view_member(s, n));
+	if (peers < 2 || !sim_node_runs(s, node))
+		return false;
 	for (uint16_t shard = 0; sim_node_holds(s, node) && shard < s->plan.shards; shard++)
 		has_lease |= replica_lease_end_ns(sim_node_replica(s, node, shard)) >
 			     sim_node_clock(s, node);
