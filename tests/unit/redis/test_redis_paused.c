@@ -74,6 +74,49 @@ static void direct_check_needs_no_request(void **state)
 	assert_int_equal(rig->count.reads, reads);
 }
 
+#define SHA "930269f31393d0be681588b6ab08dccee7d6bb67" /* of "return(1)" */
+
+static void load_script(void)
+{
+	talk(&running, "script load return(1)", "$40");
+}
+
+static void refuse_flushed_script(void)
+{
+	load_script();
+	log_in_and_pause("evalsha " SHA " 0", ":1");
+	talk(&running, "script flush", "+OK");
+	set_paused(false);
+	talk(&paused, "evalsha " SHA " 0", "-NOSCRIPT");
+}
+
+static void script_flush_applies_after_a_pause(void **state)
+{
+	(void)state;
+	refuse_flushed_script();
+}
+
+static void script_flush_applies_with_direct_reads(void **state)
+{
+	(void)state;
+	rig->direct_percent = 100;
+	refuse_flushed_script();
+}
+
+static void cached_script_needs_no_request(void **state)
+{
+	(void)state;
+	rig->direct_percent = 100;
+	load_script();
+	talk(&paused, "evalsha " SHA " 0", ":1");
+	rig_run(rig, 5);
+	uint32_t reads = rig->count.reads;
+
+	for (int i = 0; i < 10; i++)
+		talk(&paused, "evalsha " SHA " 0", ":1");
+	assert_int_equal(rig->count.reads, reads);
+}
+
 static void expect_disconnection(void)
 {
 	assert_int_equal(rig_await(&paused).bytes, 0);
@@ -150,6 +193,9 @@ int main(void)
 		CASE(revocation_applies_after_a_pause),
 		CASE(revocation_applies_with_direct_reads),
 		CASE(direct_check_needs_no_request),
+		CASE(script_flush_applies_after_a_pause),
+		CASE(script_flush_applies_with_direct_reads),
+		CASE(cached_script_needs_no_request),
 		CASE(revoked_subscriber_gets_no_message),
 		CASE(subscriber_learns_of_expired_messages),
 		CASE(failed_publisher_disconnects_no_subscriber),
