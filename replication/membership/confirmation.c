@@ -26,12 +26,17 @@ uint64_t confirmation_done(const struct membership *m)
 	return m->confirmation.done;
 }
 
+static bool may_start(const struct membership *m)
+{
+	return identity_is_known(m) && m->agreed.revision != 0 && !evidence_has_stopped(m);
+}
+
 uint64_t confirmation_due_ns(const struct membership *m, uint64_t wanted)
 {
 	const struct confirmation *c = &m->confirmation;
 	bool has_capacity = c->started - c->done < CONFIRMATION_ROUNDS_MAX;
 
-	if (wanted <= c->done)
+	if (wanted <= c->done || !may_start(m))
 		return UINT64_MAX;
 	return wanted > c->started && has_capacity ? 0 : c->retry_ns;
 }
@@ -113,6 +118,8 @@ void confirmation_start(struct membership *m, struct membership_actions *a)
 	bool is_first = c->started == c->done;
 	bool has_timed_out = !is_first && m->now_ns >= c->retry_ns;
 
+	if (!may_start(m))
+		return;
 	if (has_timed_out || m->now_ns >= c->broadcast_ns) {
 		c->nearest = 0;
 		c->first_broadcast = c->started + 1;

@@ -18,7 +18,7 @@ uint64_t confirmation_done(const struct membership *m);
 
 /*
  * Returns when the caller should deliver MEMBERSHIP_EVENT_CONFIRM if reads are waiting for the
- * round `wanted`, or UINT64_MAX if that round is confirmed.
+ * round `wanted`, or UINT64_MAX if that round is confirmed or this node can start none.
  */
 uint64_t confirmation_due_ns(const struct membership *m, uint64_t wanted);
 

@@ -550,8 +550,7 @@ static void on_event(struct membership *m, const struct membership_event *event,
 			lease_send_end(m, actions);
 		break;
 	case MEMBERSHIP_EVENT_CONFIRM:
-		if (identity_is_known(m) && m->agreed.revision != 0)
-			confirmation_start(m, actions);
+		confirmation_start(m, actions);
 		break;
 	case MEMBERSHIP_EVENT_WRITING:
 		evidence_log(m, actions);

@@ -206,6 +206,20 @@ static void small_groups_require_each_voter(void **state)
 	assert_false(raft_conf_requires(&(struct raft_conf) { .voters = 3, .voters_old = 7 }, 0));
 }
 
+/* The worker would otherwise spin, because a round stays wanted after its reads have timed out. */
+static void a_stopped_node_has_no_round_due(void **state)
+{
+	struct rig *r = rig_served(3, 0);
+	struct membership *m = r->node[0].service;
+
+	(void)state;
+	assert_int_equal(confirmation_due_ns(m, next_round(r, 0)), 0);
+	m->evidence.is_final = true;
+	assert_false(confirms(r, 0));
+	assert_int_equal(confirmation_due_ns(m, next_round(r, 0)), UINT64_MAX);
+	rig_destroy(r);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -217,6 +231,7 @@ int main(void)
 		cmocka_unit_test(a_stale_disk_confirms_and_grants_nothing),
 		cmocka_unit_test(reports_confirm_during_an_upgrade),
 		cmocka_unit_test(small_groups_require_each_voter),
+		cmocka_unit_test(a_stopped_node_has_no_round_due),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
