@@ -378,6 +378,8 @@ unit_tests = [
   {'name': 'place', 'deps': mgmt_dep},
   {'name': 'local_store', 'sources': files('../mgmt/redis/server/local_store.c'),
     'deps': [mgmt_dep, storage_dep, dependency('threads')]},
+  {'name': 'local_node', 'deps': [mgmt_dep, cairn_dep, dataplane_core_dep],
+    'sources': files('../mgmt/redis/server/local_node.c', '../mgmt/redis/server/local_space.c')},
   {'name': 'liveness', 'deps': [mgmt_dep, dependency('threads')]},
 ]
 # User-mode emulation supports neither mounts nor DPDK.

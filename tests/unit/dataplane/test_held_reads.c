@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Every form of read on whole nodes whose clocks stop, with both engines. */
+#include "dataplane/base/key_board.h"
 #include "replication/core/txn/get_many.h"
 #include "replication/core/wire/range.h"
 #include "replication/replica_inspect.h"
@@ -15,6 +16,7 @@ static struct responses {
 
 static struct latency_worker stages[NODES];
 static struct latency_ops times[NODES];
+static struct key_board *keys_of_nodes; /* NULL: they have no key file */
 
 static void to_client(uint8_t from, const uint8_t *payload, uint32_t bytes)
 {
@@ -73,6 +75,8 @@ static uint8_t start_cluster(uint8_t engine, uint8_t founders, bool has_joiner)
 		rig.node[n].config.confirm = &rig.node[n].confirm;
 		rig.node[n].config.latency = &stages[n];
 		rig.node[n].config.latency_ops = &times[n];
+		rig.node[n].config.keys = keys_of_nodes;
+		rig.node[n].config.key_seed[0] = n;
 	}
 	start_all(founders);
 	await((uint8_t)((1u << founders) - 1));
@@ -176,6 +180,27 @@ static void a_third_voter_ends_local_reads(void **state)
 	}
 }
 
+static void a_fenced_node_gets_no_confirmation(void **state)
+{
+	static struct key_exchange exchange = { .current_until_ns = UINT64_MAX };
+	static struct key_board board = { .exchange = &exchange };
+	static struct keyring keys = { .nodes_required = true, .node.credential.secret_count = 1 };
+
+	(void)state;
+	board.cipher = crypto_fastest();
+	keyring_finish(&keys);
+	key_board_post(&board, &keys);
+	keys_of_nodes = &board;
+	uint8_t node = start_cluster(ENGINE_HERMES, 3, false);
+
+	keys_of_nodes = NULL;
+	assert_int_equal(read_as(node, FORM_GET).with_old, 1);
+	exchange.fenced_peers = (uint8_t)(1u << node);
+	turn(2 * MS);
+	assert_int_equal(read_as(node, FORM_GET).with_old, 0);
+	end_rig();
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -183,6 +208,7 @@ int main(void)
 		cmocka_unit_test(the_latency_includes_the_confirmation),
 		cmocka_unit_test(one_or_two_voters_read_locally),
 		cmocka_unit_test(a_third_voter_ends_local_reads),
+		cmocka_unit_test(a_fenced_node_gets_no_confirmation),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
