@@ -120,6 +120,16 @@ static void a_stoppable_clock_needs_the_barrier(void **state)
 	liveness_drop(&control.liveness, 1);
 }
 
+static void a_hung_worker_gets_no_barrier(void **state)
+{
+	(void)state;
+	liveness_hold(&control.liveness, 1);
+	store_allow_readers(stores[1], 3, store_share_clock_ns(NULL) - 1, true);
+	assert_int_equal(local_store_barrier_shards(&local), 0);
+	assert_int_equal(read_shards(4), BACKEND_DIRECT_UNAVAILABLE);
+	liveness_drop(&control.liveness, 1);
+}
+
 static void every_shard_needs_its_lease(void **state)
 {
 	(void)state;
@@ -270,6 +280,7 @@ int main(void)
 		cmocka_unit_test_setup_teardown(every_shard_needs_its_lease, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(a_stoppable_clock_needs_the_barrier, set_up,
 						tear_down),
+		cmocka_unit_test_setup_teardown(a_hung_worker_gets_no_barrier, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(a_dead_worker_is_not_read, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(a_replaced_dataplane_is_not_read, set_up,
 						tear_down),
