@@ -140,8 +140,8 @@ static void a_retry_of_a_lost_rmw_is_executed(void **state)
 	rig_holds(2, KEY, HERMES_VALID, 3, "6");
 }
 
-/* Overtaken by an update of which nobody knows what it was made from: never a second try. */
-static void a_retry_that_cannot_be_decided_is_unknown(void **state)
+/* Supersedes an INCR at node 1 by a write of version 9, and expects no second execution. */
+static void expect_undecided_retry(uint32_t base_writer)
 {
 	struct rig_packet inv = { .from = 2,
 				  .to = 1,
@@ -152,10 +152,10 @@ static void a_retry_that_cannot_be_decided_is_unknown(void **state)
 					 .key_bytes = 1,
 					 .value_bytes = 1,
 					 .id = 9,
+					 .prior = base_writer,
 					 .ts = { 9, writer_make(2, 1) } },
 				  .bytes = "k8" };
 
-	(void)state;
 	rig_do(0, WIRE_INCR, KEY, 1, "1", none);
 	rig_deliver(WIRE_INV, 0, 1);
 	rig_give(&inv);
@@ -165,6 +165,20 @@ static void a_retry_that_cannot_be_decided_is_unknown(void **state)
 	rig_run(60);
 	rig_answered(1, STATUS_UNKNOWN, 0);
 	rig_holds(1, KEY, HERMES_VALID, 9, "8");
+}
+
+/* Overtaken by an update of which nobody knows what it was made from: never a second try. */
+static void a_retry_that_cannot_be_decided_is_unknown(void **state)
+{
+	(void)state;
+	expect_undecided_retry(0);
+}
+
+/* The write's base, which this node has missed, may descend from the INCR. */
+static void a_missed_base_does_not_prove_that_an_rmw_lost(void **state)
+{
+	(void)state;
+	expect_undecided_retry(writer_make(2, 1));
 }
 
 /* A retried PUT goes by RMW rules: a newer write beats it, and it runs again. */
@@ -367,6 +381,7 @@ int main(void)
 		CASE(a_write_that_was_built_upon_took_effect),
 		CASE(a_retry_of_a_lost_rmw_is_executed),
 		CASE(a_retry_that_cannot_be_decided_is_unknown),
+		CASE(a_missed_base_does_not_prove_that_an_rmw_lost),
 		CASE(a_retried_put_that_loses_runs_again),
 		CASE(a_retried_delete_of_nothing),
 		CASE(a_retry_after_an_eviction_is_refused),
