@@ -128,13 +128,18 @@ static void look(struct replica *r)
 {
 	struct raft_shard *rs = raft_shard_of(r);
 	uint8_t leader = raft_leader(rs->raft);
+	bool has_committed =
+		leader != RAFT_NODE_NONE && raft_commit_term(rs->raft) == raft_term(rs->raft);
 
 	r->lease_end_ns = leader == r->config.node ? raft_lease_end_ns(rs->raft) : 0;
 	r->is_indispensable = raft_conf_requires(raft_conf(rs->raft), r->config.node);
 	r->linked = leader != RAFT_NODE_NONE;
 	if (r->linked)
 		rs->leader_ns = r->now_ns;
+	r->deposed = has_committed ? (uint8_t)~replica_bit(leader) : 0;
 	if (leader == r->config.node) {
+		if (rs->led_term != raft_term(rs->raft))
+			deadlines_on_elected(r);
 		rs->leader_commit = max_u64(rs->leader_commit, raft_commit(rs->raft));
 		rs->led_term = raft_term(rs->raft);
 	}

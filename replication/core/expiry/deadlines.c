@@ -41,14 +41,22 @@ uint64_t deadlines_wall_ms(const struct replica *r, uint64_t now_ns)
 }
 
 /*
- * A node that has left the view needs a new incarnation, and thus a new clock, before it commits
- * again. A Raft leader is the exception until it has a successor.
+ * Any other node starts a new clock before it commits a TTL again: with Hermes it needs a new
+ * incarnation, and with Raft an election.
  */
 void deadlines_update_writers(struct replica *r, uint64_t now_ns)
 {
-	bool is_unknown = r->view.epoch == 0 || (r->config.engine != 0 && !r->linked);
+	bool follows_view = r->config.engine == 0 && r->view.epoch != 0;
 
-	clocks_set_writers(&r->clocks, is_unknown ? UINT8_MAX : r->view.members, now_ns);
+	clocks_set_writers(&r->clocks, follows_view ? r->view.members : (uint8_t)~r->deposed,
+			   now_ns);
+}
+
+/* Peers have advanced their bounds of the former clock, which may have stopped meanwhile. */
+void deadlines_on_elected(struct replica *r)
+{
+	if (r->config.confirm_reads)
+		r->clocks.generation = 0;
 }
 
 struct deadline deadlines_begin(struct replica *r, uint64_t ms, uint64_t now_ns)

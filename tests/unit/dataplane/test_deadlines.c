@@ -214,6 +214,63 @@ static void a_virtual_machine_reports_its_clock_after_a_ttl(void **state)
 	end();
 }
 
+static struct replica *replica_at(uint8_t node)
+{
+	return worker_replica(rig.node[node].worker, 0);
+}
+
+static uint8_t node_after(uint8_t node)
+{
+	return (uint8_t)((node + 1u) % RIG_NODES);
+}
+
+/* Returns the node whose clock measures a TTL that is set now. */
+static uint8_t put_on_virtual_leader(uint64_t ms)
+{
+	for (uint8_t n = 0; n < RIG_NODES; n++)
+		replica_at(n)->config.confirm_reads = true;
+	rig_turn(100 * MS);
+	assert_int_equal(put_for("k", EDIT_IN, ms), STATUS_OK);
+	for (uint8_t n = 0; n < RIG_NODES; n++)
+		if (replica_at(n)->clocks.generation != 0)
+			return n;
+	fail();
+	return 0;
+}
+
+/* Raft never excludes a failed member, so the election must end the hold of its clock. */
+static void the_ttl_of_a_failed_leader_runs_out(void **state)
+{
+	uint8_t leader;
+
+	begin(state);
+	leader = put_on_virtual_leader(2000);
+	rig_stop(leader);
+	server = node_after(leader);
+	rig_turn(1500 * MS);
+	expect("k", "7", 1, 500, 2000);
+	rig_turn(2000 * MS);
+	assert_int_equal(get("k"), STATUS_NOT_FOUND);
+	end();
+}
+
+static void an_elected_leader_starts_a_new_clock(void **state)
+{
+	uint8_t leader, follower;
+
+	begin(state);
+	leader = put_on_virtual_leader(60000);
+	follower = node_after(leader);
+	for (uint8_t n = 0; n < RIG_NODES; n++)
+		deadlines_begin(replica_at(n), 0, rig.now_ns);
+	rig_stop(leader);
+	rig_turn(1500 * MS);
+	/* Only the successor has given up its generation. */
+	assert_true((replica_at(follower)->clocks.generation == 0) !=
+		    (replica_at(node_after(follower))->clocks.generation == 0));
+	end();
+}
+
 static void what_nobody_asks_for_goes_too(void **state)
 {
 	begin(state);
@@ -622,6 +679,8 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		BOTH(who_asks_finds_it_gone),
 		cmocka_unit_test(a_virtual_machine_reports_its_clock_after_a_ttl),
+		cmocka_unit_test_prestate(the_ttl_of_a_failed_leader_runs_out, &raft),
+		cmocka_unit_test_prestate(an_elected_leader_starts_a_new_clock, &raft),
 		BOTH(what_nobody_asks_for_goes_too),
 		BOTH(concurrent_expiry_counts_once),
 		BOTH(the_sweep_visits_only_due_keys),
