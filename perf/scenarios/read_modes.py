@@ -37,13 +37,18 @@ def library(in_flight: int, secs: float) -> Take:
 
 
 def closed_loop(request: str, in_flight: int, secs: float, *options: str) -> Take:
-    return lambda server: server.measure(
-        [*server.closed_loop(request, in_flight, WARMUP_SECS, secs), *options], secs)
+    def take(server: Cluster | Etcd) -> Sample:
+        return server.measure(
+            [*server.closed_loop(request, in_flight, WARMUP_SECS, secs), *options], secs)
+
+    return take
 
 
 def pipelines(connections: int, depth: int, secs: float, request: str = "get") -> Take:
-    return lambda server: server.measure(
-        server.kv_load(request, connections, depth, WARMUP_SECS, secs), secs)
+    def take(server: Cluster | Redis) -> Sample:
+        return server.measure(server.kv_load(request, connections, depth, WARMUP_SECS, secs), secs)
+
+    return take
 
 
 def both_modes(name: str, title: str, take: Take, engine: str = "hermes") -> Row:
