@@ -268,6 +268,15 @@ static void check_same(struct sim *s, uint8_t node, const struct view *v)
 			      agreed ? "other nodes have another one" : "which nobody agreed on");
 }
 
+/* Returns whether the cluster needs the node to accept writes, or to store their second copy. */
+static bool is_needed(const struct membership_state *state, uint8_t node)
+{
+	uint32_t members = raft_bits(state->members);
+	bool is_learner = state->node[node].flags & MEMBER_LEARNER;
+
+	return members < state->copies_min || (members < 2 && !is_learner);
+}
+
 /* see_evictions: M-FLAP: a node is left out alive at most once per hold-down. */
 static void see_evictions(struct sim *s, const struct membership_state *state)
 {
@@ -299,7 +308,7 @@ static void see_evictions(struct sim *s, const struct membership_state *state)
 			n->left_out_ns = 0;
 		n->evicted = evicted;
 		/* Whoever is needed comes back at once, and may have to go again. */
-		if (raft_bits(state->members) < state->copies_min)
+		if (is_needed(state, i))
 			n->left_out_ns = 0;
 	}
 }
