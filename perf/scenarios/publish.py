@@ -11,6 +11,7 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 
 import latency
+import read_modes
 from benchlib import charts, command, paired
 from benchlib.paired import Measured, Series, Table, number
 from benchlib.rounds import ratios, spread
@@ -20,7 +21,7 @@ from benchlib.workspace import Failed
 RESULTS = "docs/reference/results"
 PAGES = ("README.md", "docs/reference/benchmarks.md", "docs/development/performance.md")
 COMMANDS = {"comparison": "compare --rows all", "per-core": "bench per-core",
-            "transactions": "transactions",
+            "transactions": "transactions", "read-modes": "read-modes",
             **{f"latency/{part}": f"latency {part}" for part in latency.PARTS}}
 BLOCK = re.compile(r"(<!-- generated: ([\w-]+) -->\n).*?(<!-- end -->)", re.S)
 UNITS = {"rate": "per second", "p50_us": "p50 in µs", "server_us": "CPU µs per request"}
@@ -166,18 +167,54 @@ def write_headline(row: Measured, ours: Series) -> str:
             f"{rewrote} of {len(peer.samples)} rounds.")
 
 
-def gateway_headline(rows: list[Measured]) -> str:
-    found = [statistics.median(row.ratios(row.subjects()[0])) for row in rows if not row.fault]
-    if not found:
+def against_redis(row: Measured) -> list[float]:
+    """Return the ratios of confirmed reads to the better of Redis and Valkey, if they ran."""
+    peers = [series for series in row.series if series.name in read_modes.PEERS]
+    if not peers:
+        return []
+    return ratios(row.series[0].values("rate"),
+                  max(peers, key=lambda series: series.median("rate")).values("rate"))
+
+
+def read_modes_table(table: Table) -> str:
+    def cells(row: Measured) -> list[str]:
+        ours, to_redis = row.series[0], against_redis(row)
+        return [row.title, figure(row, ours), figure(row, row.best_peer()),
+                spread(row.ratios(ours)), spread(to_redis) if to_redis else ""]
+
+    heading = ("Load", "Confirmed", "Lease", "Confirmed / lease (range)",
+               "Confirmed / Redis or Valkey (range)")
+    lone = sentence(table, "etcd-1", lambda row, ours: (
+        f"A lone confirmed read through libcairn takes {spread(row.ratios(ours))} times as long as "
+        "a linearizable read at etcd's leader."))
+    rates = [row for row in table.rows if row.figure == "rate"]
+    return f"{markdown(heading, rates, cells)}\n{caption(table)}\n\n{lone}"
+
+
+def extent(found: Sequence[list[float]]) -> str:
+    medians = [statistics.median(values) for values in found if values]
+    return f"{min(medians):.1f} to {max(medians):.1f}" if medians else ""
+
+
+def gateway_headline(rows: list[Measured], modes: Table) -> str:
+    leased = extent([row.ratios(row.subjects()[0]) for row in rows if not row.fault])
+    confirmed = extent([against_redis(row) for row in modes.rows])
+    if not leased:
         return ""
-    return (f"- **An unmodified Redis client gets {min(found):.1f} to {max(found):.1f} times the "
-            "throughput** of Redis or Valkey for GETs and durable SETs, over TCP to Cairn's "
-            "gateway.\n")
+    return (f"- **An unmodified Redis client gets {leased} times the throughput** of Redis or "
+            "Valkey for GETs and durable SETs, over TCP to Cairn's gateway.\n"
+            + (f"  That is with read leases, as on physical servers. With the confirmed reads of "
+               f"virtual machines, it gets {confirmed} times.\n" if confirmed else ""))
+
+
+def lone_confirmed(row: Measured, ours: Series) -> str:
+    return (f"With three nodes over UDP, a lone read takes {ours.median('p50_us'):.0f} µs when it "
+            f"is confirmed, and {row.best_peer().median('p50_us'):.0f} µs under a lease.")
 
 
 def render(tables: dict[str, Table]) -> tuple[dict[str, str], dict[str, str]]:
     """Return the text blocks and the charts, by name."""
-    compared, core, etcd = (tables[name] for name in list(COMMANDS)[:3])
+    compared, core, etcd, modes = (tables[name] for name in list(COMMANDS)[:4])
     parts = {part: tables[f"latency/{part}"] for part in latency.PARTS}
     rates = [row for row in compared.rows if row.figure == "rate"]
     hermes = [row for row in rates if not row.name.startswith("raft")]
@@ -194,7 +231,10 @@ def render(tables: dict[str, Table]) -> tuple[dict[str, str], dict[str, str]]:
         "per-core": f"{side_by_side(core.rows, 'Redis')}\n{caption(core)}\n",
         "transactions": f"{side_by_side(etcd.rows, 'etcd', True)}\n{caption(etcd)}\n",
         "headlines": sentence(parts["lone"], "lone", read_headline)
-        + sentence(parts["sustained"], "sustained", write_headline) + gateway_headline(gateway),
+        + sentence(parts["sustained"], "sustained", write_headline)
+        + gateway_headline(gateway, modes),
+        "read-modes": read_modes_table(modes),
+        "lone-confirmed": sentence(modes, "libcairn-1", lone_confirmed),
         "lone": lone_table(parts["lone"]),
         "background": columns(parts["background"], ("time_us",)),
         "sustained": columns(parts["sustained"], ("rate", "resident_per_key", "rewrites")),
