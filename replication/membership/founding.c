@@ -16,11 +16,22 @@ bool founding_is_pending(const struct membership *m)
 	return m->latest.revision == 1;
 }
 
+/* A stale disk needs a leader to regain its vote, so it cannot replace an unregistered one. */
+static bool needs_unregistered_vote(const struct membership *m)
+{
+	uint8_t running = watch_running(m), registered = founding_registered(m);
+	uint8_t voting = running & registered;
+
+	for (uint8_t n = 0; n < NODES_MAX; n++)
+		if (identity_is_stale(m, n))
+			voting &= (uint8_t)~membership_bit(n);
+	return (running & ~registered) != 0 && !raft_conf_quorum(raft_conf(m->raft), voting);
+}
+
 bool membership_awaits_founders(const struct membership *m)
 {
 	return raft_leader(m->raft) == RAFT_NODE_NONE && watch_hears_majority(m) &&
-	       !split_brain_must_wait(m) &&
-	       !raft_conf_quorum(raft_conf(m->raft), watch_running(m) & founding_registered(m));
+	       !split_brain_must_wait(m) && needs_unregistered_vote(m);
 }
 
 uint8_t founding_on_message(struct membership *m, const struct membership_event *ev)

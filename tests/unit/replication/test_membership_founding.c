@@ -60,6 +60,30 @@ static void a_new_cluster_waits_for_its_last_founder(void **state)
 	}
 }
 
+/* Only node 0 has a vote, so the operator must be able to give one to the late founder. */
+static void a_stale_disk_does_not_replace_a_late_founder(void **state)
+{
+	struct rig *r = prepare();
+	struct rig_copy unfounded;
+
+	(void)state;
+	rig_start(r, 0);
+	rig_start(r, 2);
+	expect_wait(r, 0);
+	unfounded = rig_copy(r, 2);
+	rig_skip_founders(r, 0);
+	assert_true(rig_until(r, rig_members, 5, SECOND));
+	rig_kill(r, 2);
+	rig_run(r, SECOND);
+	rig_put_back(r, 2, unfounded, false);
+	rig_start(r, 2);
+	rig_start(r, 1);
+	expect_wait(r, 0);
+	rig_skip_founders(r, 0);
+	assert_true(rig_until(r, rig_led, 0, SECOND));
+	rig_destroy(r);
+}
+
 static void a_majority_that_was_formatted_to_join_founds_nothing(void **state)
 {
 	struct rig *r = prepare();
@@ -172,6 +196,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(a_new_cluster_waits_for_its_last_founder),
+		cmocka_unit_test(a_stale_disk_does_not_replace_a_late_founder),
 		cmocka_unit_test(a_majority_that_was_formatted_to_join_founds_nothing),
 		cmocka_unit_test(a_founder_is_found_at_its_newly_configured_address),
 		cmocka_unit_test(two_empty_disks_do_not_replace_an_unreachable_survivor),
