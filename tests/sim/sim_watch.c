@@ -522,21 +522,28 @@ static bool is_read_only(const struct sim *s, uint8_t node, uint16_t shard)
 }
 
 /*
- * Whether every peer in the node's last writable view has acknowledged the update or a newer one.
- * An overtaken write commits without a VAL, so no frame shows its commit if the reply was not sent.
+ * Whether every peer in one of the node's writable views has acknowledged the update or a newer
+ * one. An overtaken write commits without a VAL, and its reply may leave several views later. In
+ * any view but the last, an acknowledgment that the checker has forgotten does not count.
  */
 static bool was_replicated(struct sim *s, uint8_t node, const struct request *q, struct op_ts ts)
 {
+	bool is_last = true;
+
 	for (uint32_t epoch = s->service.node[node].shard_epoch[q->shard]; epoch != 0; epoch--) {
 		const struct view *v = sim_view_of(s, epoch);
 		uint8_t peers = v ? view_write_set(v) & (uint8_t)~sim_bit(node) : 0;
+		uint8_t acknowledged = 0;
 
 		if (!v || v->read_only)
 			continue;
 		for (uint8_t n = 0; n < s->plan.nodes; n++)
-			if ((peers & sim_bit(n)) && !promised(s, n, q->key, v->epoch, ts))
-				return false;
-		return peers != 0;
+			if (promised(s, n, q->key, v->epoch, ts) &&
+			    (is_last || promise_find(s, n, q->key, v->epoch)))
+				acknowledged |= sim_bit(n);
+		if (peers != 0 && (peers & ~acknowledged) == 0)
+			return true;
+		is_last = false;
 	}
 	return false;
 }
