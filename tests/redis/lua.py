@@ -11,8 +11,6 @@ from harness import lab as labs, reference
 from harness.lab import expect, note
 from harness.resp import Client, Error, Lab
 
-REDLOCK_RENEW = "aed6f382e410db8ba7926d4e5e9aab410bf2a78a"
-REDLOCK_RELEASE = "e4612211c9f8f51c257e26e056b0a654b3187242"
 SAME_AS_REDIS = r"""
 return {1.9, -1.9, '', true, false, {{}}, {ok = 'a\nb'}, function() end, cjson.null, nil, 1}
 return {{double = 0.5}, {double = 1/0}, {big_number = '1'}, {map = {a = 1}}, {set = {a = 1}}}
@@ -90,7 +88,7 @@ def exceed_limits(lab):
 
 def use_locks_in_a_full_store(lab):
     with Client(lab.redis(0)) as c:
-        c.many([("set", key, "token", "ex", 600) for key in "vwxyz"])
+        c.many([("set", key, "token", "ex", 600) for key in "vwz"])
         full = lab.ctl("kv", "import", "-", "--patience", "2s",
                        data="".join(f"fill{n}\t1\n" for n in range(9000)))
         expect(full.code != 0, f"a native client fills the gateways' margin too: {full}")
@@ -101,9 +99,7 @@ def use_locks_in_a_full_store(lab):
                 assert(redis.call('get', key) == 'token') redis.call({action}) end return #KEYS"""
             c.says(2, "eval", script, 2, "v", "w")
             c.says(1, "eval", script, 1, "z")
-        c.says(2, "evalsha", REDLOCK_RENEW, 2, "x", "y", "token", 900000)
-        c.says(2, "evalsha", REDLOCK_RELEASE, 2, "x", "y", "token")
-        c.says(0, "exists", *"vwxyz")
+        c.says(0, "exists", *"vwz")
 
 
 def test(build, _):

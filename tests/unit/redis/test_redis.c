@@ -79,14 +79,6 @@ static void test_each_command_draws_its_own_lot(void **state)
 	assert_true(seen[0] && seen[1]);
 }
 
-static void test_a_lock_is_extended_by_less_than_nothing(void **state)
-{
-	(void)state;
-	talk(&a,
-	     "set l t ex 100;evalsha a4e8783852e6b949f9ef3a97212805108459a890 1 l t -40000 0;ttl l",
-	     "+OK;:1;:60");
-}
-
 static void test_keys_and_values_of_all_shapes(void **state)
 {
 	(void)state;
@@ -266,9 +258,7 @@ static void test_rights_hold_everywhere_at_once(void **state)
 	assert_int_equal(rig_await(&far).bytes, 0);
 	rig_close(&far);
 	talk(&a, "acl setuser default off;get k", "+OK;-NOAUTH");
-	talk(&b,
-	     "get k;auth u other;get u:1;evalsha c3f8721cbb97f72bc19e972846bd7aaf91901658 1 r:1 1",
-	     "-NOAUTH;+OK;$-1;-NOPERM");
+	talk(&b, "get k;auth u other;get u:1;set r:1 1", "-NOAUTH;+OK;$-1;-NOPERM");
 }
 
 static void test_messages_pass_a_sender_that_has_died(void **state)
@@ -547,7 +537,6 @@ int main(void)
 		TEST(test_a_hot_key_is_written_once),
 		TEST(test_long_work_lets_others_in),
 		TEST(test_each_command_draws_its_own_lot),
-		TEST(test_a_lock_is_extended_by_less_than_nothing),
 		TEST(test_keys_and_values_of_all_shapes),
 		TEST(test_select_takes_effect_while_loading),
 		TEST(test_discard_and_client_reply_take_effect_while_loading),

@@ -14,8 +14,6 @@
 #include "tests/unit/redis/redis_rig.h"
 
 #define STOPPED	 "-ERR the script was stopped and changed nothing: "
-#define RELEASE	 "evalsha c3f8721cbb97f72bc19e972846bd7aaf91901658 "
-#define EXTEND	 "evalsha a4e8783852e6b949f9ef3a97212805108459a890 "
 #define RETURN_1 "e0e1f9fabfc9d4800c877a703b823ac0578ff8db"
 
 static struct rig *rig;
@@ -491,10 +489,8 @@ static void test_every_call_is_authorized(void **state)
 	eval("return {redis.acl_check_cmd('del', 'k'), redis.acl_check_cmd('del', 'r')}",
 	     "*2 :1 $-1");
 	check(&a, "eval_ro 'return 1' 1 r\neval 'return 1' 1 r", ":1;-NOPERM");
-	/* Preloaded scripts need only SET and DEL. */
-	check(&a, EXTEND "1 k t 5 0\n" RELEASE "1 secret 2\n" RELEASE "1 k t", ":1;-NOPERM;:1");
-	check(&b, "acl setuser u -del", "+OK");
-	check(&a, RELEASE "1 k t", "-NOPERM");
+	/* The gateway knows no script that nobody has loaded, such as this one of redis-py. */
+	check(&a, "evalsha c3f8721cbb97f72bc19e972846bd7aaf91901658 1 k t", "-NOSCRIPT");
 }
 
 static void test_locks_work_in_a_full_store(void **state)
@@ -503,46 +499,11 @@ static void test_locks_work_in_a_full_store(void **state)
 	check(&a, "set k t ex 100", "+OK");
 	rig->is_full = true;
 	rig->count.updates = 0;
-	check(&a, EXTEND "1 k t 100000 0\nttl k", ":1;:200");
+	eval("return redis.call('get', KEYS[1]) == 't' and redis.call('expire', KEYS[1], 200)",
+	     ":1");
+	check(&a, "ttl k", ":200");
 	eval("return redis.call('get', KEYS[1]) == 't' and redis.call('del', KEYS[1])", ":1");
 	assert_int_equal(rig->count.updates, 2);
-}
-
-static void test_preloaded_scripts(void **state)
-{
-	static const char *const steps[][3] = {
-		{ "96da70f7716f27d278a5218544df37fd8b0a5e4c", "2 x y t 9000", ":2" },
-		{ "96da70f7716f27d278a5218544df37fd8b0a5e4c", "2 z y u 9000", ":0" },
-		{ "aed6f382e410db8ba7926d4e5e9aab410bf2a78a", "2 x y t 9000", ":2" },
-		{ "aed6f382e410db8ba7926d4e5e9aab410bf2a78a", "2 x z t 9000", ":0" },
-		{ "d5f94f1848f0c54fff99d99dbc4d54184a157c02", "1 x t 0", ":1" },
-		{ "e4612211c9f8f51c257e26e056b0a654b3187242", "3 x y z t", ":2" },
-		{ "e950836ed1e694540c503ef9972b8de518044d3b", "1 x t", ":-1" },
-		{ "b6b55c439e02c6f52ffb8be7ec8c0d0ac816ea79", "1 x t 9000", ":1" },
-		{ "b6b55c439e02c6f52ffb8be7ec8c0d0ac816ea79", "1 x u 9000", ":0" },
-		{ "f4a7da3e5d8ea3b46642af08427151cae0190400", "1 n 2", "$-1" },
-		{ "a08c9c69b7c07ae2485190873b90d128a23e502d", "1 n 1 9", "+OK" },
-		{ "4d15273b16b10c15e1d9202cbe93c959ab7d250b", "1 n 2", ":3" },
-		{ "895b92e1712734e1b464999be23953485475357b", "1 h 9000", "*2 :1 :9000" },
-		{ "81dbecea94d2d10514719b20ed51faf711529d9d", "1 h 1 7000", "*2 :2 :7000" },
-		{ "6aeb97ed6086dcdeafdc6fda3999a0d0e38ec96a", "1 h", "*2 $1 2 :" },
-		{ "a1de965f42e177aa339706bd580f049065eca79a", "1 c 3 0.5", "-ERR" },
-		{ "a1de965f42e177aa339706bd580f049065eca79a", "1 c 3 9", "*2 :3 :9000" },
-		{ "29cc07bd431ccbf64637e5dcb60484560fdfa2da", "1 w 15.5 15 9 1", "*3 :1 :24 :0" },
-		{ "29cc07bd431ccbf64637e5dcb60484560fdfa2da", "1 w 16 16 9 1", "*3 $-1 $2 24 :-1" },
-		{ "1c5d436d6863e949247f4fa66fa1e32b7fa18da9", "1 w 16 16 9 5", "*2 $2 24 :3" },
-		{ "f52a5b566060d79fd321d695df55bc918339c4aa", "1 r 9 1 60 7", "*4 :7 :2 $2 -1" },
-		{ "f52a5b566060d79fd321d695df55bc918339c4aa", "1 r 9 1 60 7", "*4 :0 :0" },
-		{ "054143318f521948424aa25df61d7f7ba835a9d7", "1 r 9 1 60 7", "*4 :2 :0 $2 -1" },
-	};
-	char line[128];
-
-	(void)state;
-	check(&a, "script flush", "+OK");
-	for (size_t i = 0; i < ARRAY_LEN(steps); i++) {
-		snprintf(line, sizeof(line), "evalsha %s %s", steps[i][0], steps[i][1]);
-		check(&a, line, steps[i][2]);
-	}
 }
 
 static void test_the_cache_is_shared_and_bounded(void **state)
@@ -592,7 +553,6 @@ int main(void)
 		TEST(test_messages_are_published_once),
 		TEST(test_every_call_is_authorized),
 		TEST(test_locks_work_in_a_full_store),
-		TEST(test_preloaded_scripts),
 		TEST(test_the_cache_is_shared_and_bounded),
 	};
 

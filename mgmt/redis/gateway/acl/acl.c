@@ -359,6 +359,19 @@ static bool allows_channels(const struct user *u, const struct request *r)
 	return true;
 }
 
+static bool allows_arguments(struct request *r)
+{
+	const struct user *u = request_user(r);
+	const struct command *c = r->command;
+
+	for (uint32_t i = 0; i < r->key_count && !u->has_all_keys; i++)
+		if (!user_may_use(u, request_key(r, i).text, command_writes(c)))
+			return deny_argument(r, "key");
+	if ((c->flags & COMMAND_CHANNELS) && !allows_channels(u, r))
+		return deny_argument(r, "channel");
+	return true;
+}
+
 bool acl_allows(struct request *r)
 {
 	const struct user *u = request_user(r);
@@ -379,20 +392,7 @@ bool acl_allows(struct request *r)
 	/* An ACL change must not fail a script after the commands around it were authorized. */
 	if ((request_is_script(r) || c->serve == transaction_exec) && !r->user)
 		r->user = user_retain(r->connection->user);
-	return acl_allows_arguments(r);
-}
-
-bool acl_allows_arguments(struct request *r)
-{
-	const struct user *u = request_user(r);
-	const struct command *c = r->command;
-
-	for (uint32_t i = 0; i < r->key_count && !u->has_all_keys; i++)
-		if (!user_may_use(u, request_key(r, i).text, command_writes(c)))
-			return deny_argument(r, "key");
-	if ((c->flags & COMMAND_CHANNELS) && !allows_channels(u, r))
-		return deny_argument(r, "channel");
-	return true;
+	return allows_arguments(r);
 }
 
 /* ---- ACL commands, which use the stored key rather than the cache ---- */

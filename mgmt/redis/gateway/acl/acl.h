@@ -92,9 +92,6 @@ void acl_note_refusal(const struct request *r, enum acl_refusal_kind kind, const
 /* Authorize a request. Returns false with an error reply if it is denied. */
 bool acl_allows(struct request *r);
 
-/* Check only the keys and channels. The request must have a user. */
-bool acl_allows_arguments(struct request *r);
-
 /* Change the limit in the item of ACL_KEY. 0 removes it. */
 void acl_store_maxmemory(struct item *item, uint64_t bytes);
 
