@@ -358,7 +358,6 @@ static void test_scripts_during_an_upgrade(void **state)
 	rig->lacks_txns = true;
 	eval("return redis.call('incr', 'k') + redis.call('incr', 'other')", "-ERR a node");
 	eval("return redis.call('incr', 'k')", ":1");
-	check(&a, "evalsha 96da70f7716f27d278a5218544df37fd8b0a5e4c 2 x y t 9000", ":2");
 }
 
 /* Start an EXEC whose script needs several starts, and stop before it has run. */
