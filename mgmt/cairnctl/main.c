@@ -116,7 +116,9 @@ static const struct ctl_command commands[] = {
 	 "files, or the .efi image for appliances. A server gets the packages that it\n"
 	 "already has. The command proceeds only while all nodes are healthy, and stops at\n"
 	 "the first failure with exit code 1. To resume after a failure or an\n"
-	 "interruption, run it again.",
+	 "interruption, run it again.\n"
+	 "It first reports what the new release would break, and then needs a confirmation\n"
+	 "if the cluster uses any of it. --dry-run prints only the plan and that report.",
 	 options_cluster_upgrade, provision_upgrade, 1, CTL_ARGUMENTS_MAX, CTL_HERE},
 	{"cluster destroy", "CONTEXT", "Delete a cluster and all its data, after confirmation",
 	 "Stops the nodes, deletes their data, secrets and configuration, and deletes the\n"

@@ -12,6 +12,7 @@
 #include "mgmt/cairnctl/provision/provision.h"
 #include "mgmt/cairnctl/provision/release_files.h"
 #include "mgmt/cairnctl/provision/upgrade_memory.h"
+#include "mgmt/cairnctl/provision/upgrade_report.h"
 #include "mgmt/cli/change.h"
 #include "mgmt/cli/members.h"
 #include "mgmt/cli/pool.h"
@@ -32,6 +33,7 @@ struct upgrade {
 	uint64_t node[NODES_MAX]; /* NODES_MAX if it is unknown */
 	bool pending[NODES_MAX];
 	bool resumed; /* some machine has the release already */
+	json_t *report;
 };
 
 static const json_t *status_of(const struct upgrade *u, size_t i)
@@ -97,6 +99,26 @@ static int inspect(struct upgrade *u, size_t i, const json_t *files)
 			   m->from, m->to);
 }
 
+static void make_report(struct upgrade *u)
+{
+	uint32_t answered;
+	const json_t *configs = pool_keep(ask_all(u->restart.sockets, CTL_PATH_CONFIG, &answered));
+
+	u->report = pool_keep(json_array());
+	for (size_t i = 0; i < u->count; i++) {
+		const struct installer *m = &u->machine[i];
+		const json_t *settings = json_object_get(json_array_get(configs, i), "settings");
+
+		if (u->pending[i] && settings)
+			upgrade_checks_run(&(struct upgrade_node) { .host = m->host.name,
+								    .from = m->from,
+								    .to = m->to,
+								    .status = status_of(u, i),
+								    .settings = settings,
+								    .report = u->report });
+	}
+}
+
 static int show_plan(const struct upgrade *u)
 {
 	static const char *const columns[] = { "HOST", "FROM", "TO", "ACTION", NULL };
@@ -121,8 +143,12 @@ static int show_plan(const struct upgrade *u)
 	if (u->call->format != CTL_JSON)
 		output_rows(u->call->format, u->call->no_header, columns, rows);
 	else if (args_option(u->call, "dry-run"))
-		return output_json("cairn.upgrade-plan/1", json_pack("{s:O}", "nodes", nodes));
-	return output_flush();
+		return output_json("cairn.upgrade-plan/1",
+				   json_pack("{s:O, s:O}", "nodes", nodes, "breaks", u->report));
+	int rc = output_flush();
+
+	upgrade_report_print(u->report);
+	return rc;
 }
 
 static int make_plan(struct upgrade *u)
@@ -139,7 +165,10 @@ static int make_plan(struct upgrade *u)
 		u->machine[i].host = hosts[i];
 		rc = inspect(u, i, files);
 	}
-	return rc ? rc : show_plan(u);
+	if (rc)
+		return rc;
+	make_report(u);
+	return show_plan(u);
 }
 
 /* ---- nodes that do not serve ----------------------------------------------------------------- */
@@ -343,6 +372,9 @@ int provision_upgrade(const struct ctl_call *call)
 	int rc = make_plan(&u);
 	bool dry_run = args_option(call, "dry-run") != NULL, needed = has_pending(&u);
 
+	if (!rc && !dry_run && upgrade_report_breaks(u.report))
+		rc = change_confirm(call, u.restart.plan,
+				    "the upgrade will break what is listed above");
 	if (!rc && !dry_run)
 		rc = repair(&u);
 	if (!rc && !dry_run && has_pending(&u))

@@ -1,0 +1,137 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* What `cluster upgrade` reports beforehand, for nodes whose responses the test supplies. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include <cmocka.h>
+
+#include "mgmt/cairnctl/provision/upgrade_report.h"
+#include "mgmt/cli/ask.h"
+#include "mgmt/cli/hosts.h"
+#include "replication/core/types.h"
+
+#define SECURED	     "'authentication': {'clients': 'required'}"
+#define GATEWAY	     "'redis': {}"
+#define HOSTED	     "'hosted': [{}]"
+#define LOOPBACK     "'redis.listen': '127.0.0.1:6379'"
+#define DEFAULT_USER "'user default on nopass ~* &* +@all'"
+
+/* The members of the JSON objects and of the array, with single quotes. */
+struct example {
+	const char *status, *settings, *users;
+	const char *from; /* NULL means 0.7.0 */
+};
+
+static const char *gateway_users;
+
+static json_t *parse(const char *text)
+{
+	char *copy = strdup(text);
+	json_t *value;
+
+	for (char *quote = copy; (quote = strchr(quote, '\''));)
+		*quote = '"';
+	value = json_loads(copy, 0, NULL);
+	free(copy);
+	assert_non_null(value);
+	return pool_keep(value);
+}
+
+int __wrap_hosts_run(const char *host, const char *const *words, struct process *p);
+int __wrap_hosts_run(const char *host, const char *const *words, struct process *p)
+{
+	(void)host;
+	(void)words;
+	if (!gateway_users)
+		return CTL_EXIT_UNREACHABLE;
+	p->output = pool_dump(parse(pool_text("{'reply': [%s]}", gateway_users)));
+	return CTL_EXIT_OK;
+}
+
+static void check(json_t *report, const char *host, struct example e)
+{
+	gateway_users = e.users;
+	upgrade_checks_run(
+		&(struct upgrade_node) { .host = host,
+					 .from = e.from ? e.from : "0.7.0-1",
+					 .to = "0.8.0-1",
+					 .status = parse(pool_text("{%s}", e.status)),
+					 .settings = parse(pool_text("{%s}", e.settings)),
+					 .report = report });
+}
+
+static const json_t *finding_about(const json_t *report, const char *words)
+{
+	for (size_t i = 0; i < json_array_size(report); i++)
+		if (strstr(ask_text(json_array_get(report, i), "text", ""), words))
+			return json_array_get(report, i);
+	return NULL;
+}
+
+static bool reports(const char *words, struct example e)
+{
+	json_t *report = pool_keep(json_array());
+
+	check(report, "node0", e);
+	return finding_about(report, words) != NULL;
+}
+
+static void loopback_clients_without_a_password(void **state)
+{
+	static const struct example affected[] = {
+		{ SECURED "," GATEWAY, LOOPBACK, DEFAULT_USER, NULL },
+		{ SECURED "," GATEWAY, "'redis.tls_listen': '[::1]:6380'", DEFAULT_USER, "0.3.0" },
+		{ SECURED "," GATEWAY, LOOPBACK, "'user default off', 'user a on nopass'", NULL },
+		{ SECURED "," GATEWAY, LOOPBACK, NULL, NULL },
+		{ SECURED "," HOSTED, "", NULL, NULL },
+		{ SECURED "," GATEWAY "," HOSTED,
+		  "'redis.listen': '0.0.0.0:6379', 'hosted.listen': '127.0.0.1'", DEFAULT_USER,
+		  NULL },
+	};
+	static const struct example unaffected[] = {
+		{ GATEWAY, LOOPBACK, DEFAULT_USER, NULL },
+		{ SECURED, "", NULL, NULL },
+		{ SECURED "," GATEWAY, LOOPBACK, DEFAULT_USER, "0.8.0" },
+		{ SECURED "," GATEWAY, LOOPBACK ", 'redis.open': true", DEFAULT_USER, NULL },
+		{ SECURED "," GATEWAY, LOOPBACK, "'user default off nopass', 'user nopass on #1'",
+		  NULL },
+		{ SECURED "," GATEWAY "," HOSTED, "'redis.listen': '0.0.0.0:6379'", DEFAULT_USER,
+		  NULL },
+	};
+
+	(void)state;
+	for (size_t i = 0; i < ARRAY_LEN(affected); i++)
+		assert_true(reports("loopback", affected[i]));
+	for (size_t i = 0; i < ARRAY_LEN(unaffected); i++)
+		assert_false(reports("loopback", unaffected[i]));
+}
+
+static void nodes_share_a_finding(void **state)
+{
+	const struct example e = { SECURED "," GATEWAY, LOOPBACK, DEFAULT_USER, NULL };
+	json_t *report = pool_keep(json_array());
+
+	(void)state;
+	upgrade_report_add(&(struct upgrade_node) { .host = "a", .report = report },
+			   UPGRADE_MAY_BREAK, "text", "fix");
+	assert_false(upgrade_report_breaks(report));
+	check(report, "a", e);
+	check(report, "b", e);
+	assert_true(upgrade_report_breaks(report));
+	assert_true(json_equal(json_object_get(finding_about(report, "loopback"), "hosts"),
+			       parse("['a', 'b']")));
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(loopback_clients_without_a_password),
+		cmocka_unit_test(nodes_share_a_finding),
+	};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
