@@ -378,6 +378,7 @@ unit_tests = [
   {'name': 'redis_transfer', 'sources': files('../mgmt/redis/net/batch_io.c'),
     'deps': [mgmt_dep, liburing_dep]},
   {'name': 'notify', 'deps': cairnd_dep},
+  {'name': 'log', 'deps': mgmt_dep},
   {'name': 'log_sync', 'deps': cairnd_dep},
   {'name': 'place', 'deps': mgmt_dep},
   {'name': 'local_store', 'sources': files('../mgmt/redis/server/local_store.c'),

@@ -24,6 +24,7 @@
 #include "mgmt/common/machine.h"
 #include "mgmt/common/pages.h"
 #include "mgmt/common/version.h"
+#include "mgmt/os/quote.h"
 
 #define EDITS_MAX	128u
 #define REFERENCE_BYTES 32768u
@@ -98,8 +99,8 @@ static int show_config(const struct config *c)
 		       config_key_value(c, i, value, sizeof(value)));
 	for (uint32_t i = 0; i < c->peer_count; i++)
 		if (c->peer[i].device[0] != 0)
-			printf("peer.%u.device = \"%s\"\n", (unsigned)c->peer[i].id,
-			       c->peer[i].device);
+			printf("peer.%u.device = %s\n", (unsigned)c->peer[i].id,
+			       QUOTE_STRING(c->peer[i].device));
 	return CTL_EXIT_OK;
 }
 

@@ -7,6 +7,7 @@
 #include <stdio.h>
 
 #include "mgmt/cairnutil/report.h"
+#include "mgmt/os/quote.h"
 
 static const struct report *of_node(const struct report *reports, uint32_t count, uint8_t node)
 {
@@ -76,14 +77,14 @@ static void print_next(const struct cairnutil_options *o, const struct report *r
 	       "with\n"
 	       "its own configuration file:\n");
 	for (uint32_t i = 0; i < o->folder_count; i++)
-		printf("  cairnutil inspect --data %s -o json > node%u.json\n", from[i],
+		printf("  cairnutil inspect --data %s -o json > node%u.json\n", QUOTE_WORD(from[i]),
 		       reports[i].node);
 	printf("  cairnutil recover --unsafe --config FILE");
 	for (uint32_t i = 0; i < count; i++) {
 		if (i < o->folder_count)
 			printf(" node%u.json", reports[i].node);
 		else
-			printf(" %s", from[i]);
+			printf(" %s", QUOTE_WORD(from[i]));
 	}
 	printf("\n");
 }

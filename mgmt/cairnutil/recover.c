@@ -20,6 +20,7 @@
 #include "mgmt/common/ctl_proto.h"
 #include "mgmt/common/lock.h"
 #include "mgmt/common/quarantine.h"
+#include "mgmt/os/quote.h"
 #include "storage/blockdev_file.h"
 
 #define WHO_BYTES 32u
@@ -481,7 +482,8 @@ static void report(const struct cairnutil_options *o, const struct recovery *r)
 		printf("original logs: %s; to undo the recovery, stop the node and run\n"
 		       "  mv %s/stream-*.wal %s/\n"
 		       "  then set [cluster] id back to %016" PRIx64 "\n",
-		       r->kept, r->kept, r->config.node_data, first(r)->before);
+		       r->kept, QUOTE_WORD(r->kept), QUOTE_WORD(r->config.node_data),
+		       first(r)->before);
 }
 
 static int recover(const struct cairnutil_options *o, struct recovery *r)

@@ -10,7 +10,6 @@
 #include "mgmt/os/waiter.h"
 #include "replication/core/time_units.h"
 
-#define PLAIN_LETTERS  "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789:/._-"
 #define INTERVAL_MAX_S 30u /* for which a command waits */
 #define UPLOAD_S       10u
 #define POLL_MS	       250u
@@ -23,22 +22,13 @@ const char *backup_promise_interval(uint64_t seconds)
 					  : pool_text("%" PRIu64 "s", seconds);
 }
 
-static const char *quote(const char *word)
-{
-	const char *text = "'", *at = word;
-
-	for (size_t bytes; at[bytes = strcspn(at, "'")]; at += bytes + 1)
-		text = pool_text("%s%.*s'\\''", text, (int)bytes, at);
-	return word[strspn(word, PLAIN_LETTERS)] ? pool_text("%s%s'", text, at) : word;
-}
-
 const char *backup_promise_arguments(const json_t *schedule)
 {
 	uint64_t at_s = ask_number(schedule, "at_s"),
 		 continuous_s = ask_number(schedule, "continuous_s");
 
 	return pool_text("%s --every %s --at %02" PRIu64 ":%02" PRIu64 " --keep %" PRIu64 "%s%s",
-			 quote(ask_text(schedule, "destination", "")),
+			 pool_word(ask_text(schedule, "destination", "")),
 			 backup_promise_interval(ask_number(schedule, "every_s")),
 			 at_s / SEC_PER_HOUR, at_s / SEC_PER_MIN % 60, ask_number(schedule, "keep"),
 			 continuous_s ? " --continuous " : "",
@@ -49,13 +39,13 @@ void backup_promise_resume(const json_t *description, const char *context)
 {
 	const json_t *schedule = json_object_get(description, "schedule");
 	const json_t *recipients = json_object_get(schedule, "recipients");
-	const char *text = context ? pool_text(" --context %s", quote(context)) : "";
+	const char *text = context ? pool_text(" --context %s", pool_word(context)) : "";
 
 	for (size_t i = json_array_size(recipients); i-- > 0;)
 		if (json_is_string(json_array_get(recipients, i)))
-			text = pool_text(" --recipient %s%s",
-					 quote(json_string_value(json_array_get(recipients, i))),
-					 text);
+			text = pool_text(
+				" --recipient %s%s",
+				pool_word(json_string_value(json_array_get(recipients, i))), text);
 	if (schedule)
 		output_note(
 			"the new cluster has no backup schedule. Unless this is a rehearsal, "

@@ -8,7 +8,17 @@
 #include <unistd.h>
 
 #include "mgmt/cli/chosen.h"
+#include "mgmt/cli/pool.h"
 #include "replication/core/types.h"
+
+/* A configuration file accepts no other path. */
+static bool is_printable(const char *path)
+{
+	for (const char *at = path; *at; at++)
+		if ((unsigned char)*at < ' ' || *at == 0x7f)
+			return false;
+	return pool_keep(json_string(path)) != NULL;
+}
 
 int lab_file_dir(const struct ctl_call *call, char out[LAB_DIR_BYTES])
 {
@@ -50,6 +60,10 @@ int lab_file_dir(const struct ctl_call *call, char out[LAB_DIR_BYTES])
 			CTL_EXIT_USAGE, "CAIRN-0502", "use a shorter --dir",
 			"lab directory '%s' is %zu bytes long; socket paths limit it to 80", path,
 			strlen(path));
+	if (!is_printable(path))
+		return output_fail(CTL_EXIT_USAGE, "CAIRN-0502", "use another --dir",
+				   "lab directory '%s' has a control character or is not UTF-8",
+				   path);
 	memcpy(out, path, strlen(path) + 1);
 	return CTL_EXIT_OK;
 }

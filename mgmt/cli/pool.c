@@ -5,9 +5,12 @@
 #include <fcntl.h>
 #include <stdarg.h>
 #include <stdlib.h>
+#include <string.h>
 #include <unistd.h>
 
 #include "mgmt/cli/output.h"
+#include "mgmt/common/feedback.h"
+#include "mgmt/os/quote.h"
 
 #define INPUT_BYTES_MAX (4u << 20)
 
@@ -36,6 +39,19 @@ const char *pool_text(const char *format, ...)
 		output_no_memory();
 	kept = json_string_value(pool_keep(json_string_nocheck(text)));
 	free(text);
+	return kept;
+}
+
+const char *pool_word(const char *text)
+{
+	size_t bytes = QUOTE_BYTES(strlen(text));
+	char *word = malloc(bytes);
+
+	if (!word)
+		feedback_no_memory();
+	const char *kept = pool_text("%s", quote_word(text, word, bytes));
+
+	free(word);
 	return kept;
 }
 

@@ -12,6 +12,9 @@ json_t *pool_keep(json_t *value);
 
 const char *pool_text(const char *format, ...) __attribute__((format(printf, 1, 2)));
 
+/* Returns the text as one word of a shell command, as quote_word does, whatever its length. */
+const char *pool_word(const char *text);
+
 /* Returns the rest of the input, or NULL and errno if it is unreadable or larger than 4 MiB. */
 const char *pool_read(int fd);
 const char *pool_read_file(const char *path);

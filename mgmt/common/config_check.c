@@ -12,6 +12,7 @@
 
 #include "mgmt/common/announce.h"
 #include "mgmt/common/ctl_proto.h"
+#include "mgmt/os/quote.h"
 #include "storage/superblock.h"
 
 int config_check_fail(const struct config_check *k, const char *name, enum problem_id id,
@@ -594,7 +595,7 @@ static int not_finished(const struct config *c, const char *path, struct problem
 		"if the other nodes are back, roll the recovery back (see "
 		"docs/guides/disaster-recovery.md). If they are lost, stop the node and rerun, "
 		"with the same report files if any: cairnutil recover --unsafe --config %s",
-		c->file);
+		QUOTE_WORD(c->file));
 }
 
 int config_owns_log(const struct config *c, const struct superblock *sb, uint16_t stream,

@@ -8,8 +8,9 @@
 #include "mgmt/common/config_keys.h"
 #include "mgmt/common/config_reads.h"
 #include "mgmt/common/config_timers.h"
+#include "mgmt/os/quote.h"
 
-#define LITERAL_BYTES (2 * TOML_STRING_BYTES_MAX + 3)
+#define LITERAL_BYTES (2 * TOML_STRING_BYTES_MAX + 8)
 #define LINES_BYTES   (LITERAL_BYTES + 256)
 
 struct setting {
@@ -88,17 +89,6 @@ static bool is_literal(const char *literal, enum toml_type type)
 	return toml_next(&reader, &item) == 1 && item.value.type == type;
 }
 
-static void quote(const char *value, char out[LITERAL_BYTES])
-{
-	*out++ = '"';
-	for (; *value; value++) {
-		if (*value == '"' || *value == '\\')
-			*out++ = '\\';
-		*out++ = *value;
-	}
-	memcpy(out, "\"", 2);
-}
-
 /* Returns NULL, or a description of the expected value. */
 static const char *make_literal(enum config_kind kind, const char *value, char out[LITERAL_BYTES])
 {
@@ -116,7 +106,7 @@ static const char *make_literal(enum config_kind kind, const char *value, char o
 	if (kind == CONFIG_CORES)
 		return is_literal(out, TOML_ARRAY) ? NULL : "a list of cores such as 2,3";
 	if (!is_literal(out, TOML_STRING))
-		quote(value, out);
+		quote_string(value, out, LITERAL_BYTES);
 	return NULL;
 }
 

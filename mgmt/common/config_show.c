@@ -5,6 +5,8 @@
 #include <stdarg.h>
 #include <stdio.h>
 
+#include "mgmt/os/quote.h"
+
 struct out {
 	char *data;
 	size_t used, bytes; /* used counts on past the end, like snprintf */
@@ -129,15 +131,6 @@ static void add_cores(struct out *o, const struct config_cores *cores)
 	add(o, "]");
 }
 
-/* Quoted as TOML and JSON both read it; control characters cannot be in a value. */
-static void add_text(struct out *o, const char *text)
-{
-	add(o, "\"");
-	for (; *text; text++)
-		add(o, *text == '"' || *text == '\\' ? "\\%c" : "%c", *text);
-	add(o, "\"");
-}
-
 const char *config_key_value(const struct config *c, uint32_t index, char *out, size_t bytes)
 {
 	const struct config_key *key = &config_keys[index];
@@ -153,7 +146,7 @@ const char *config_key_value(const struct config *c, uint32_t index, char *out, 
 		memcpy(&number, at, sizeof(number));
 	switch (key->kind) {
 	case CONFIG_TEXT:
-		add_text(&o, at);
+		add(&o, "%s", QUOTE_STRING(at));
 		break;
 	case CONFIG_NUMBER:
 		add(&o, "%llu", (unsigned long long)number);

@@ -6,8 +6,13 @@
 #include <stdatomic.h>
 #include <stdbool.h>
 #include <stdio.h>
+#include <string.h>
 #include <time.h>
 #include <unistd.h>
+
+#include "mgmt/common/log_fields.h"
+
+#define SUPPRESSED_BYTES 40u
 
 static const char *log_program = "cairn";
 static pthread_mutex_t log_lock = PTHREAD_MUTEX_INITIALIZER; /* for the tokens and their time */
@@ -40,57 +45,54 @@ static bool allowed(const struct timespec *now)
 	return has_token;
 }
 
-/* put_line: false: it could not be written. */
-static bool put_line(enum log_level level, const char *event, const struct timespec *now,
-		     const char *text)
+/* Returns false if the queue is full. */
+__attribute__((format(printf, 4, 0))) static bool put_line(enum log_level level, const char *event,
+							   uint32_t *ret_record, const char *format,
+							   va_list args)
 {
 	static const char *const names[] = { "info", "warning", "error" };
-	char line[1536], when[32];
+	char line[LOG_QUEUE_LINE_BYTES], when[32];
+	struct timespec now;
 	struct tm tm;
 
-	gmtime_r(&now->tv_sec, &tm);
+	clock_gettime(CLOCK_REALTIME, &now);
+	gmtime_r(&now.tv_sec, &tm);
 	strftime(when, sizeof(when), "%Y-%m-%dT%H:%M:%S", &tm);
-	int n = snprintf(line, sizeof(line), "%s.%03ldZ %s %s[%d] %s%s%s", when,
-			 now->tv_nsec / 1000000, names[level], log_program, (int)getpid(), event,
-			 text[0] ? " " : "", text);
-	unsigned long suppressed = atomic_exchange(&log_suppressed, 0);
+	snprintf(line, sizeof(line), "%s.%03ldZ %s %s[%d] %s", when, now.tv_nsec / 1000000,
+		 names[level], log_program, (int)getpid(), event);
+	log_fields_append(line, sizeof(line) - SUPPRESSED_BYTES, format, args);
+	unsigned long suppressed = atomic_exchange(&log_suppressed, 0) + log_queue_take_failures();
 
-	if (suppressed > 0)
-		n += snprintf(line + n, sizeof(line) - (size_t)n, " suppressed=%lu", suppressed);
-	/* One write per line, so that lines of several processes do not mix. */
-	line[n++] = '\n';
-	if (write(STDERR_FILENO, line, (size_t)n) == n)
+	snprintf(line + strlen(line), SUPPRESSED_BYTES, suppressed ? " suppressed=%lu\n" : "\n",
+		 suppressed);
+	if (log_queue_add(line, ret_record))
 		return true;
-	log_suppressed++;
+	log_suppressed += suppressed + 1;
 	return false;
 }
 
 void log_event(enum log_level level, const char *event, const char *format, ...)
 {
 	struct timespec now;
-	char text[1280];
 	va_list args;
 
 	clock_gettime(CLOCK_REALTIME, &now);
 	if (!allowed(&now))
 		return;
 	va_start(args, format);
-	vsnprintf(text, sizeof(text), format, args);
+	(void)put_line(level, event, NULL, format, args);
 	va_end(args);
-	(void)put_line(level, event, &now, text);
 }
 
-bool log_record(const char *event, const char *format, ...)
+bool log_record(uint32_t *ret_record, const char *event, const char *format, ...)
 {
-	struct timespec now;
-	char text[1280];
 	va_list args;
 
-	clock_gettime(CLOCK_REALTIME, &now);
 	va_start(args, format);
-	vsnprintf(text, sizeof(text), format, args);
+	bool is_queued = put_line(LOG_LEVEL_INFO, event, ret_record, format, args);
+
 	va_end(args);
-	return put_line(LOG_LEVEL_INFO, event, &now, text);
+	return is_queued;
 }
 
 void log_problem(enum log_level level, const char *event, const struct problem *p)

@@ -9,5 +9,6 @@ _Noreturn void must_failed(const char *expression, const char *file, int line)
 {
 	log_event(LOG_LEVEL_ERROR, "abort", "expression=\"%s\" file=%s line=%d", expression, file,
 		  line);
+	log_queue_flush();
 	abort();
 }

@@ -15,6 +15,7 @@
 
 #include "dataplane/auth/secret_file.h"
 #include "mgmt/os/file.h"
+#include "mgmt/os/quote.h"
 
 #define BALLOTS	       "# Maintained by the node. Do not edit or copy. Ballots:"
 #define SPARE	       ".spare"
@@ -63,7 +64,7 @@ static int read_problem(const char *path, ssize_t error, struct problem *p)
 	problem_set(p, PROBLEM_KEY_FILE, "key file %s: %s", path, secret_file_error(error));
 	if (error == -EPERM)
 		problem_cure(p, "chmod 600 %s; if other users may have read it, rotate its secrets",
-			     path);
+			     QUOTE_WORD(path));
 	if (error == -EACCES)
 		problem_cure(p, "run as root or as the file's owner");
 	return -EINVAL;

@@ -38,6 +38,7 @@ static void report_damage(void)
 		    "an entry of a Raft log in memory fails its checksum");
 	log_problem(LOG_LEVEL_ERROR, "memory_damaged", &p);
 	node_leave_error(&node_config, &p);
+	log_queue_flush();
 	_exit(CTL_EXIT_FAILED);
 }
 
@@ -100,7 +101,6 @@ static bool watch(struct node *node)
 static int run(const struct config *config)
 {
 	struct problem problem = { 0 };
-	char summary[640];
 	struct node *node;
 
 	int rc = node_start(config, should_stop, &node, &problem);
@@ -116,8 +116,7 @@ static int run(const struct config *config)
 		return problem.id < 100 ? CTL_EXIT_USAGE : CTL_EXIT_FAILED;
 	}
 	node_leave_error(config, NULL);
-	node_summary(node, summary, sizeof(summary));
-	log_event(LOG_LEVEL_INFO, "started", "%s", summary);
+	node_log_start(node);
 	bool restart = watch(node);
 	if (restart)
 		log_event(LOG_LEVEL_WARNING, "left_out",

@@ -43,8 +43,8 @@ bool node_must_restart(struct node *node);
 /* Records why the process ends, for cairnd to report. NULL removes an earlier record. */
 void node_leave_error(const struct config *c, const struct problem *p);
 
-/* node_summary: what came up, as key=value pairs for the log. */
-void node_summary(const struct node *node, char *out, size_t bytes);
+/* Logs the event "started" with the settings in force. */
+void node_log_start(const struct node *node);
 
 /* node_stop: stops the workers, closes everything, releases the locks. node is gone. */
 void node_stop(struct node *node);

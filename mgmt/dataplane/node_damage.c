@@ -306,5 +306,6 @@ void node_damage_in_memory(const void *context, const void *address)
 		    w->index, address);
 	log_problem(LOG_LEVEL_ERROR, "memory_damaged", &p);
 	node_leave_error(w->node->config, &p);
+	log_queue_flush();
 	_exit(CTL_EXIT_FAILED); /* an orderly stop would write to the log */
 }

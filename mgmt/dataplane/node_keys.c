@@ -526,9 +526,9 @@ static void log_rejections(const struct node *node, enum guard_rejection why, ui
 		client = keyring_find(&k->seen.keys, most->denied_principal);
 	log_event(why == GUARD_unknown_channel || why == GUARD_replayed ? LOG_LEVEL_INFO
 									: LOG_LEVEL_WARNING,
-		  "auth_rejected", "reason=%s count=%" PRIu64 " source=%s%s%s",
+		  "auth_rejected", "reason=%s count=%" PRIu64 " source=%s client=%s",
 		  guard_rejection_name(why), total - k->logged[why],
-		  config_ip_text(most->rejected_ip[why], ip), client ? " client=" : "",
+		  config_ip_text(most->rejected_ip[why], ip),
 		  client ? client->credential.name : "");
 	k->logged[why] = total;
 	k->log_ns[why] = now_ns + LOG_NS;

@@ -98,7 +98,7 @@ static int await_devices(const struct node *node, struct devices *found)
 /* These have their own rate limit, so they cannot displace the node's messages. */
 static void log_driver(const char *line)
 {
-	(void)log_record("driver", "text=\"%s\"", line);
+	(void)log_record(NULL, "driver", "text=\"%s\"", line);
 }
 
 static int start_dpdk(struct node *node, const struct devices *found, struct problem *p)

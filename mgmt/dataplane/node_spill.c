@@ -75,6 +75,7 @@ static void stop(const void *context, int error)
 					  : strerror(-error));
 	log_problem(LOG_LEVEL_ERROR, "spill_failed", &p);
 	node_leave_error(w->node->config, &p);
+	log_queue_flush();
 	_exit(CTL_EXIT_FAILED); /* an orderly stop would wait for the disk */
 }
 

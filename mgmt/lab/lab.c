@@ -17,6 +17,7 @@
 #include "mgmt/lab/lab_process.h"
 #include "mgmt/lab/lab_state.h"
 #include "mgmt/os/clock.h"
+#include "mgmt/os/quote.h"
 
 #define STOP_MS	  5000u
 #define SWITCH_MS 20000u
@@ -113,16 +114,17 @@ static void print_endpoints(const struct lab *lab, bool secure)
 
 	fputs("UDP clients:   CAIRN_ENDPOINTS=", stderr);
 	for (uint32_t i = 0; i < lab->nodes; i++)
-		fprintf(stderr, "%s%s", i ? "," : "", client_endpoint(lab, i, endpoint));
+		fprintf(stderr, "%s%s", i ? "," : "",
+			QUOTE_WORD(client_endpoint(lab, i, endpoint)));
 	if (secure)
-		fprintf(stderr, " CAIRN_KEY=%s", lab_keys_credential(lab, credential));
+		fprintf(stderr, " CAIRN_KEY=%s", QUOTE_WORD(lab_keys_credential(lab, credential)));
 	fputc('\n', stderr);
 	if (!lab_state_has_namespaces(lab))
 		output_note("Monitoring:    cairnctl top, or http://%s/",
 			    lab_state_metrics(lab, 0, endpoint));
 	lab_state_redis(lab, 0, redis);
 	if (lab_state_has_namespaces(lab))
-		output_note("Redis clients: redis-cli -s %s", redis);
+		output_note("Redis clients: redis-cli -s %s", QUOTE_WORD(redis));
 	else
 		output_note("Redis clients: redis-cli -h %.*s -p %u", (int)strcspn(redis, ":"),
 			    redis, LAB_REDIS_PORT);

@@ -6,6 +6,7 @@
 
 #include "mgmt/common/error_id.h"
 #include "mgmt/credentials/key_file.h"
+#include "mgmt/os/quote.h"
 #include "replication/core/time_units.h"
 
 int lab_keys_create(const struct ctl_call *call, const struct lab *lab)
@@ -32,7 +33,7 @@ void lab_keys_configure(const struct lab *lab, FILE *f)
 
 	lab_state_path(lab, LAB_KEY_FILE, path);
 	if (access(path, F_OK) == 0)
-		fprintf(f, "keys = \"%s\"\n", path);
+		fprintf(f, "keys = %s\n", QUOTE_STRING(path));
 }
 
 /* The credential of a stopped node may predate a rotation. */

@@ -15,6 +15,7 @@
 #include "mgmt/lab/switch_bypass.h"
 #include "mgmt/lab/switch_control.h"
 #include "mgmt/os/file.h"
+#include "mgmt/os/quote.h"
 
 #define EXIT_USAGE	  2
 #define LAB_NETWORK	  0x0a4d0000u /* 10.77.0.0/24 */
@@ -242,21 +243,6 @@ static int open_ports(struct running *r)
 	return 0;
 }
 
-/* A JSON string; the paths and names are ours or the user's, quotes in them included. */
-static void json_string(FILE *f, const char *text)
-{
-	fputc('"', f);
-	for (const unsigned char *p = (const unsigned char *)text; *p; p++) {
-		if (*p == '"' || *p == '\\')
-			fprintf(f, "\\%c", *p);
-		else if (*p < 0x20)
-			fprintf(f, "\\u%04x", *p);
-		else
-			fputc(*p, f);
-	}
-	fputc('"', f);
-}
-
 static int write_ready(const struct running *r)
 {
 	const char *path = r->set.ready_file;
@@ -268,16 +254,13 @@ static int write_ready(const struct running *r)
 	FILE *f = open_memstream(&text, &bytes);
 
 	must(f != NULL);
-	fprintf(f, "{\"pid\": %d, \"socket\": ", getpid());
-	json_string(f, r->set.socket);
+	fprintf(f, "{\"pid\": %d, \"socket\": %s", getpid(), QUOTE_STRING(r->set.socket));
 	fprintf(f, ", \"nodes\": %u, \"clients\": %u, \"port_base\": %u, \"memory\": \"%s\", ",
 		r->set.nodes, r->set.clients, r->set.port_base, netdev_dpdk_memory());
 	fprintf(f, "\"gateway_ports\": [");
 	for (uint32_t i = 0; r->config.gateway && i < r->set.nodes; i++)
 		fprintf(f, "%s%u", i ? ", " : "", gateway_udp_port(r->config.gateway, i));
-	fprintf(f, "], \"control\": ");
-	json_string(f, r->set.control ? r->set.control : "");
-	fprintf(f, "}\n");
+	fprintf(f, "], \"control\": %s}\n", QUOTE_STRING(r->set.control ? r->set.control : ""));
 	must(fclose(f) == 0);
 	int rc = file_replace(path, text, (struct file_options) { .transient = true });
 

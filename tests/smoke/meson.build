@@ -124,6 +124,7 @@ smoke_tests = {
     'watches': {'timeout': 400},
   },
   'operations': {
+    'awkward_names': {'timeout': 180, 'engines': ['hermes']},
     'bad_input': {'timeout': 120, 'short': ['hermes']},
     'bench_core': {'timeout': 120, 'engines': ['hermes']},
     'bench_report': {'timeout': 400},

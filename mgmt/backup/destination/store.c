@@ -20,6 +20,7 @@
 #include "mgmt/common/error_id.h"
 #include "mgmt/os/file.h"
 #include "mgmt/os/process.h"
+#include "mgmt/os/quote.h"
 
 #define APPLIANCE_SETUP "/usr/lib/cairn/setup"
 #define EXIT_NOT_FOUND	3
@@ -72,6 +73,39 @@ static int memory_file(const char *text)
 	return fd;
 }
 
+/*
+ * rclone translates some characters of a local path, such as U+201B, and would then use another
+ * directory. This replaces an existing directory with a descriptor, and returns that or -1.
+ */
+static int pass_directory(const char **word, char name[32])
+{
+	int fd = backup_store_is_remote(*word) ? -1 : open(*word, O_PATH | O_DIRECTORY);
+
+	snprintf(name, 32, "/proc/self/fd/%d/", fd);
+	if (fd >= 0)
+		*word = name;
+	return fd;
+}
+
+/* Runs rclone. The one or two arguments after "--" are paths. */
+static int run_with_paths(struct process *p, const char **argv)
+{
+	char names[2][32];
+	int fds[2] = { -1, -1 };
+	size_t first = 1;
+
+	while (strcmp(argv[first - 1], "--") != 0)
+		first++;
+	for (size_t i = 0; i < 2 && argv[first + i]; i++)
+		fds[i] = pass_directory(&argv[first + i], names[i]);
+	int code = process_capture(p, argv);
+
+	for (size_t i = 0; i < 2; i++)
+		if (fds[i] >= 0)
+			close(fds[i]);
+	return code;
+}
+
 /* rclone's default retries take many minutes to report a server that is down. */
 static int run(const struct backup_store *s, struct call *c)
 {
@@ -93,7 +127,7 @@ static int run(const struct backup_store *s, struct call *c)
 	memcpy(argv + 4 + (configuration >= 0), c->words, sizeof(c->words));
 	if (c->input)
 		lseek(c->input, 0, SEEK_SET);
-	int code = process_capture(&p, argv);
+	int code = run_with_paths(&p, argv);
 
 	c->is_missing = c->may_miss && code == EXIT_NOT_FOUND;
 	int rc = code == 0 || c->is_missing ? CTL_EXIT_OK : fail_call(s, c, &p);
@@ -164,7 +198,7 @@ static bool is_mount_point(const char *path)
 static int check_place(struct backup_store *s, bool exists, bool has_marker)
 {
 	bool is_share = s->is_scheduled && !backup_store_is_remote(s->location);
-	char fix[PATH_MAX + 128];
+	char fix[FEEDBACK_TEXT_BYTES];
 
 	if (is_share && !exists)
 		return fail(s, "mount or create it", "the directory does not exist");
@@ -177,8 +211,8 @@ static int check_place(struct backup_store *s, bool exists, bool has_marker)
 	s->lacks_marker = true;
 	snprintf(fix, sizeof(fix),
 		 "mount the same share on every node; if the directory was replaced, run cairnctl "
-		 "backups schedule '%s'",
-		 s->location);
+		 "backups schedule %s",
+		 QUOTE_WORD(s->location));
 	return fail(s, fix,
 		    "this is not the directory that the other nodes use, because it lacks their "
 		    "marker file");
@@ -390,7 +424,7 @@ int backup_store_put(struct backup_store *s, const char *name, int fd)
 {
 	char source[32], path[PATH_MAX];
 
-	if (backup_store_is_remote(s->location) || (s->is_missing && !s->is_scheduled)) {
+	if (backup_store_is_remote(s->location)) {
 		int inherited = dup(fd);
 
 		snprintf(source, sizeof(source), "/proc/self/fd/%d", inherited);
@@ -403,6 +437,8 @@ int backup_store_put(struct backup_store *s, const char *name, int fd)
 		close(inherited);
 		return rc;
 	}
+	if (s->is_missing && !s->is_scheduled)
+		(void)file_make_directories(s->location);
 	int directory = open(s->location, O_DIRECTORY | O_CLOEXEC),
 	    error = directory < 0 ? -errno : 0;
 	int rc = check_place(s, error != -ENOENT,
@@ -514,11 +550,15 @@ int backup_store_delete_obsolete(struct backup_store *s)
 	int rc = delete_files(s, false);
 
 	quiet.feedback = &ignored; /* a directory may have other files */
-	for (size_t i = 0; i < s->segment_count && !rc; i++)
-		if (s->segments[i].is_wanted &&
-		    is_emptied(s, backup_segment_name(&s->segments[i], name)))
-			(void)run(&quiet,
-				  &(struct call) { .words = { "rmdir", "--",
-							      backup_store_path(s, name, path) } });
+	for (size_t i = 0; i < s->segment_count && !rc; i++) {
+		if (!s->segments[i].is_wanted ||
+		    !is_emptied(s, backup_segment_name(&s->segments[i], name)))
+			continue;
+		backup_store_path(s, name, path);
+		if (backup_store_is_remote(path))
+			(void)run(&quiet, &(struct call) { .words = { "rmdir", "--", path } });
+		else
+			(void)rmdir(path);
+	}
 	return rc ? rc : delete_files(s, true);
 }

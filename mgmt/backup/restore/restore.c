@@ -17,6 +17,7 @@
 #include "mgmt/kv/kv_ttl.h"
 #include "mgmt/kv/log/log_access.h"
 #include "mgmt/kv/redis_users.h"
+#include "mgmt/os/quote.h"
 #include "replication/core/base.h"
 #include "replication/core/expiry/lease_record.h"
 #include "replication/core/time_units.h"
@@ -484,7 +485,7 @@ static void warn_of_versions(const struct restore *re, bool ended)
 		re->feedback,
 		"  fix: if clients store versions, restore into a cluster created with cairnctl "
 		"cluster init --for-backup %s",
-		newest->path);
+		QUOTE_WORD(newest->path));
 }
 
 /* Detect a cluster that was recreated during the restore and lost the keys written before that. */

@@ -22,6 +22,7 @@
 #include "mgmt/common/error_id.h"
 #include "mgmt/os/file.h"
 #include "mgmt/os/process.h"
+#include "mgmt/os/quote.h"
 #include "replication/core/types.h"
 
 #define NAME_BYTES_MAX 63u
@@ -91,7 +92,8 @@ json_t *context_names(void)
 	json_t *names = pool_keep(json_array());
 	glob_t found;
 
-	if (glob(path_of("*", ".json"), 0, NULL, &found) != 0)
+	if (!directory() ||
+	    glob(pool_text("%s/*.json", QUOTE_PATTERN(directory())), 0, NULL, &found) != 0)
 		return names;
 	for (size_t i = 0; i < found.gl_pathc; i++) {
 		const char *file = strrchr(found.gl_pathv[i], '/') + 1;

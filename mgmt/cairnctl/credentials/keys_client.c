@@ -11,6 +11,7 @@
 #include "mgmt/cli/ask.h"
 #include "mgmt/cli/user.h"
 #include "mgmt/common/error_id.h"
+#include "mgmt/os/quote.h"
 #include "mgmt/os/waiter.h"
 #include "replication/core/time_units.h"
 
@@ -188,9 +189,8 @@ static void warn_about_prefixes(const struct ctl_call *call)
 				right, prefix, (int)strcspn(prefix, "*"), prefix);
 		else
 			continue;
-		output_note(
-			"  fix: if that is unintended, run: cairnctl client revoke %s --%s '%s'",
-			call->argument[0], right, prefix);
+		output_note("  fix: if that is unintended, run: cairnctl client revoke %s --%s %s",
+			    call->argument[0], right, QUOTE_WORD(prefix));
 	}
 }
 

@@ -89,19 +89,6 @@ static int create_file(const char *path, const char *text)
 			   "cannot write %s: %s", path, strerror(-rc));
 }
 
-/* Docker takes quotation marks literally, so they are added only if a shell needs them. */
-static const char *shell_quoted(const char *text)
-{
-	const char *quoted = "";
-
-	if (!strpbrk(text, " \t\n\"#$&'()*;<>?[\\`|~"))
-		return text;
-	for (; *text; text++)
-		quoted = *text == '\'' ? pool_text("%s'\\''", quoted)
-				       : pool_text("%s%c", quoted, *text);
-	return pool_text("'%s'", quoted);
-}
-
 /*
  * Docker and systemd accept only assignments, so the shell's export command is disguised as one.
  * The comments absorb the byte order mark and the carriage return that an editor may add.
@@ -112,8 +99,8 @@ static const char *environment_text(const char *endpoints, const char *credentia
 		"# For a shell, EnvironmentFile in systemd and --env-file in Docker.\n"
 		"CAIRN_ENDPOINTS=%s\n%s"
 		"CAIRN_EXPORT=1 export CAIRN_ENDPOINTS CAIRN_KEY # for a shell\n",
-		shell_quoted(endpoints),
-		credential ? pool_text("CAIRN_KEY=%s\n", shell_quoted(credential)) : "");
+		pool_word(endpoints),
+		credential ? pool_text("CAIRN_KEY=%s\n", pool_word(credential)) : "");
 }
 
 /* Sets *ret_path to NULL if the cluster does not have the client, which may have been revoked. */

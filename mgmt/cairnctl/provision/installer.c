@@ -33,25 +33,17 @@ static int fail_files(const struct installer *i, const char *what)
 		"%s needs exactly one %s; nothing was changed", i->host.name, what);
 }
 
-static const char *quoted(const char *text)
-{
-	const char *result = "";
-
-	for (size_t bytes; text[bytes = strcspn(text, "'")]; text += bytes + 1)
-		result = pool_text("%s%.*s'\\''", result, (int)bytes, text);
-	return pool_text("'%s%s'", result, text);
-}
-
 static const char *remote_name(const json_t *file)
 {
-	return quoted(
+	return pool_word(
 		pool_text("./%s.%s", ask_text(file, "package", ""), ask_text(file, "format", "")));
 }
 
 static void start_script(const struct installer *i, const char *verb, const json_t *files,
 			 const char *input, struct process *c)
 {
-	const char *command = pool_text("sh -c 'eval \"$1\"' sh %s %s", quoted(installer_sh), verb);
+	const char *command =
+		pool_text("sh -c 'eval \"$1\"' sh %s %s", pool_word(installer_sh), verb);
 
 	for (size_t k = 0; k < json_array_size(files); k++)
 		command = pool_text("%s %s", command, remote_name(json_array_get(files, k)));

@@ -117,7 +117,7 @@ static bool is_kept(const char *socket, const json_t *record, char error[HTTP_CL
 		json_decref(body);
 	} while (!kept && waiter_pause(&waiter));
 	if (!kept)
-		snprintf(error, HTTP_CLIENT_ERROR_BYTES, "its log could not be synced to disk");
+		snprintf(error, HTTP_CLIENT_ERROR_BYTES, "its log is stalled or cannot be written");
 	return kept;
 }
 

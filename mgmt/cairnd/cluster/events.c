@@ -52,12 +52,12 @@ void events_log(const struct events *events)
 	log_event(LOG_LEVEL_INFO, "event", "name=%s text=\"%s\"", e->name, e->text);
 }
 
-bool events_record(const struct events *events)
+bool events_record(const struct events *events, uint32_t *ret_record)
 {
 	const struct events_entry *e = &events->ring[(events->count - 1) % EVENTS_MAX];
 
 	must(events->count > 0);
-	return log_record("event", "name=%s text=\"%s\"", e->name, e->text);
+	return log_record(ret_record, "event", "name=%s text=\"%s\"", e->name, e->text);
 }
 
 void events_add_deletion(struct events *events, int node, const struct deletion_event *deletion)

@@ -43,9 +43,8 @@ void events_add_note(struct events *events, uint64_t unix_ns, const struct membe
 /* events_log: the newest one, to the log. */
 void events_log(const struct events *events);
 
-/* events_record: likewise, and however much is logged (log_record). false: the log does not take
- * it. */
-bool events_record(const struct events *events);
+/* Likewise, as an audit record (log_record). Returns false if the log cannot take it. */
+bool events_record(const struct events *events, uint32_t *ret_record);
 
 /* events_json: those after that number, oldest first, as many as one answer takes. */
 json_t *events_json(const struct events *events, uint64_t after);

@@ -9,6 +9,7 @@
 
 #include "mgmt/cairnd/api/api_priv.h"
 #include "mgmt/common/config_edit.h"
+#include "mgmt/os/quote.h"
 #include "mgmt/shared/shared_settings.h"
 
 #define VALUE_BYTES (CONFIG_PATH_BYTES * 2 + 64)
@@ -60,7 +61,7 @@ static void add_peer_value(json_t *values, uint64_t id, const char *field, const
 
 	snprintf(name, sizeof(name), "peer.%u.%s", (unsigned)id, field);
 	if (text[0])
-		json_object_set_new(values, name, json_sprintf("\"%s\"", text));
+		json_object_set_new(values, name, json_string(QUOTE_STRING(text)));
 }
 
 static json_t *list_values(const struct config *c)

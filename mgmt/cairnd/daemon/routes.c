@@ -7,12 +7,12 @@
 
 #include "mgmt/cairnd/api/api_hosted.h"
 #include "mgmt/cairnd/daemon/daemon.h"
-#include "mgmt/cairnd/http/command.h"
 #include "mgmt/cairnd/daemon/routes_capacity.h"
 #include "mgmt/cairnd/daemon/routes_config.h"
 #include "mgmt/cairnd/daemon/routes_keys.h"
 #include "mgmt/cairnd/daemon/routes_telemetry.h"
 #include "mgmt/cairnd/daemon/routes_verify.h"
+#include "mgmt/cairnd/http/command.h"
 #include "mgmt/cairnd/monitoring/last_backup.h"
 #include "mgmt/cairnd/monitoring/region.h"
 #include "mgmt/common/ctl_proto.h"
@@ -131,6 +131,7 @@ static unsigned post_audit(struct daemon *d, const struct http_request *request,
 	char text[EVENTS_TEXT_BYTES];
 	struct api_view view;
 	struct problem p;
+	uint32_t record;
 
 	if (!by || !*by || !what || !*what) {
 		problem_set(&p, PROBLEM_API_ARGUMENT,
@@ -139,7 +140,7 @@ static unsigned post_audit(struct daemon *d, const struct http_request *request,
 	}
 	snprintf(text, sizeof(text), "%.31s: %s", by, what);
 	daemon_add_event(d, "operator", text);
-	if (!events_record(&d->service.events)) {
+	if (!events_record(&d->service.events, &record)) {
 		problem_set(&p, PROBLEM_API_REFUSED, "cairnd cannot write to its log");
 		problem_cure(
 			&p,
@@ -148,7 +149,7 @@ static unsigned post_audit(struct daemon *d, const struct http_request *request,
 	}
 	daemon_look(d, &view);
 	body->json = api_action(&view, "audit");
-	json_object_set_new(body->json, "record", json_integer(log_sync_request(&d->log_sync)));
+	json_object_set_new(body->json, "record", json_integer(record));
 	return 200;
 }
 
@@ -157,11 +158,12 @@ static unsigned get_audit(struct daemon *d, const struct http_request *request,
 {
 	const char *record = http_argument(request, "record");
 	uint32_t number = record ? (uint32_t)strtoul(record, NULL, 10) : 0;
+	bool is_kept = log_queue_is_stored(number) && log_sync_done(&d->log_sync, number);
 	struct api_view view;
 
 	daemon_look(d, &view);
 	body->json = api_action(&view, "audit");
-	json_object_set_new(body->json, "kept", json_boolean(log_sync_done(&d->log_sync, number)));
+	json_object_set_new(body->json, "kept", json_boolean(is_kept));
 	return 200;
 }
 

@@ -56,18 +56,6 @@ static void start_sync(struct log_sync *sync)
 		sync->durable = sync->covered;
 }
 
-uint32_t log_sync_request(struct log_sync *sync)
-{
-	sync->requested++;
-	if (!sync->journal) {
-		(void)fdatasync(STDERR_FILENO); /* no effect on a pipe or terminal */
-		sync->durable = sync->requested;
-	} else if (sync->fd < 0) {
-		start_sync(sync);
-	}
-	return sync->requested;
-}
-
 /* Consume the reply to the pending request, if it has arrived. */
 static void read_reply(struct log_sync *sync)
 {
@@ -83,14 +71,18 @@ static void read_reply(struct log_sync *sync)
 	sync->fd = -1;
 	if (n > 0)
 		sync->durable = sync->covered;
-	/* Sync again if journald restarted or if more requests arrived in the meantime. */
-	if (sync->durable != sync->requested)
-		start_sync(sync);
 }
 
 bool log_sync_done(struct log_sync *sync, uint32_t number)
 {
+	if (!sync->journal)
+		return true;
+	if ((int32_t)(number - sync->requested) > 0)
+		sync->requested = number;
 	if (sync->fd >= 0)
 		read_reply(sync);
+	/* Also sync again if journald restarted, or if more records arrived in the meantime. */
+	if (sync->fd < 0 && sync->durable != sync->requested)
+		start_sync(sync);
 	return (int32_t)(sync->durable - number) >= 0;
 }

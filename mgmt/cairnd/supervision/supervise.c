@@ -55,8 +55,8 @@ static void runtime_path(const struct supervisor *s, enum runtime_file which,
 
 static void log_process(const struct supervisor *s, const char *event)
 {
-	log_event(LOG_LEVEL_INFO, event, "%s=%d%s%s", kinds[s->kind].pid_field, s->pid,
-		  s->database[0] ? " database=" : "", s->database);
+	log_event(LOG_LEVEL_INFO, event, "%s=%d database=%s", kinds[s->kind].pid_field, s->pid,
+		  s->database);
 }
 
 static int pidfd_of(int pid)

@@ -228,8 +228,7 @@ void child_log(struct child *c)
 		for (size_t i = 0; i < line.bytes; i++) {
 			uint8_t byte = line.data[i];
 
-			c->last_line[i] =
-				(char)(byte < ' ' || byte > '~' || byte == '"' ? ' ' : byte);
+			c->last_line[i] = (char)(byte < ' ' || byte > '~' ? ' ' : byte);
 		}
 		c->last_line[line.bytes] = 0;
 		log_event(LOG_LEVEL_INFO, "server", "message=\"%s\"", c->last_line);

@@ -63,6 +63,7 @@ void host_exit(struct host *h, int exit_code, const char *reason)
 		cluster_poll_log(h);
 	}
 	child_stop(&h->child);
+	log_queue_flush();
 	_exit(exit_code);
 }
 

@@ -66,6 +66,7 @@ int main(int argc, char **argv)
 	if (!file || optind != argc)
 		return usage(stderr, CTL_EXIT_USAGE);
 	log_start("cairn-redis");
+	log_queue_hold();
 	if (config_load(file, &config, &problem) < 0) {
 		log_problem(LOG_LEVEL_ERROR, "start_failed", &problem);
 		return CTL_EXIT_USAGE;

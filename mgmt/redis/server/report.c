@@ -44,8 +44,10 @@ static void log_refusals(struct acl *acl)
 		struct acl_refusals *refusals = &acl->refusals[i];
 
 		if (refusals->count > 0)
-			log_event(LOG_LEVEL_WARNING, events[i], "%s count=%llu", refusals->text,
-				  (unsigned long long)refusals->count);
+			log_event(LOG_LEVEL_WARNING, events[i],
+				  "from=%s reason=%s command=%s user=%s count=%llu",
+				  refusals->address, refusals->reason, refusals->command,
+				  refusals->user, (unsigned long long)refusals->count);
 		refusals->count = 0;
 	}
 }

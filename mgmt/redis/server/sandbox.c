@@ -10,6 +10,8 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
+#include "mgmt/common/log_queue.h"
+
 #define TRUNCATE (1ull << 14) /* Landlock ABI 3; missing from older kernel headers */
 
 uint64_t sandbox_resources(const struct config *c)
@@ -63,5 +65,6 @@ bool sandbox_drop_privileges(void)
 
 	if (rules >= 0)
 		close(rules);
+	log_queue_release();
 	return confined;
 }

@@ -18,6 +18,7 @@
 
 static char path[64];
 static int journal;
+static const uint32_t one = 1, two = 2, three = 3; /* records */
 
 static void listen_here(void)
 {
@@ -75,10 +76,11 @@ static void only_what_was_asked_for(void **state)
 
 	(void)state;
 	log_sync_init(&keep, path);
-	uint32_t one = log_sync_request(&keep);
+	assert_false(log_sync_done(&keep, one));
 	int first = hears();
-	uint32_t two = log_sync_request(&keep), three = log_sync_request(&keep);
 
+	assert_false(log_sync_done(&keep, three));
+	assert_false(log_sync_done(&keep, two));
 	assert_int_equal(hears(), -1);
 	assert_false(log_sync_done(&keep, one));
 	assert_int_equal(send(first, "{}", 2, 0), 2);
@@ -103,19 +105,18 @@ static void a_journal_that_restarts(void **state)
 
 	(void)state;
 	log_sync_init(&keep, path);
-	uint32_t one = log_sync_request(&keep);
-
+	assert_false(log_sync_done(&keep, one));
 	close(hears());
 	assert_false(log_sync_done(&keep, one));
 	int again = hears();
 	assert_int_equal(send(again, "{}", 3, 0), 3);
 	assert_true(log_sync_done(&keep, one));
 	close(again);
-	log_sync_request(&keep);
+	assert_false(log_sync_done(&keep, two));
 	close(hears());
 	close(journal);
 	assert_true(log_sync_done(&keep, 2)); /* nobody is there, so nobody can say */
-	assert_true(log_sync_done(&keep, log_sync_request(&keep)));
+	assert_true(log_sync_done(&keep, three));
 	listen_here();
 }
 
@@ -127,7 +128,7 @@ static void another_log(void **state)
 	(void)state;
 	setenv("JOURNAL_STREAM", "1:2", 1);
 	log_sync_init(&keep, path);
-	assert_true(log_sync_done(&keep, log_sync_request(&keep)));
+	assert_true(log_sync_done(&keep, three));
 	assert_int_equal(hears(), -1);
 }
 

@@ -302,12 +302,10 @@ void acl_note_refusal(const struct request *r, enum acl_refusal_kind kind, const
 	/* An unknown name is omitted, because it may be a misplaced password. */
 	struct text name = user ? user->entry.name : text_of("-");
 
-	snprintf(refusals->text, sizeof(refusals->text), "from=%s reason=%s command=%s user=%.*s",
-		 r->connection->address, reason, r->command ? r->command->name : "-",
-		 TEXT_SHOWN(name));
-	for (char *c = refusals->text; *c; c++)
-		if ((uint8_t)*c < ' ' || (uint8_t)*c > '~')
-			*c = '?';
+	refusals->reason = reason;
+	refusals->command = r->command ? r->command->name : "-";
+	snprintf(refusals->address, sizeof(refusals->address), "%s", r->connection->address);
+	snprintf(refusals->user, sizeof(refusals->user), "%.*s", TEXT_SHOWN(name));
 }
 
 static bool deny_argument(struct request *r, const char *kind)

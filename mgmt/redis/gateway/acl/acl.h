@@ -27,7 +27,8 @@ enum acl_refusal_kind { ACL_LOGIN_FAILED, ACL_DENIED, ACL_REFUSAL_KINDS };
 /* Refusals that are not logged yet, and the details of the first. The logger resets `count`. */
 struct acl_refusals {
 	uint64_t count;
-	char text[256]; /* printable name=value pairs, without passwords or keys */
+	const char *reason, *command;
+	char address[64], user[128];
 };
 
 /* Either of these validates the cache for a connection's latest input. */
