@@ -120,20 +120,3 @@ enum command_category command_category_named(struct text name)
 		category++;
 	return category;
 }
-
-const char *command_refusal(struct text name)
-{
-	const struct command_refusal *refusal;
-
-	for (size_t i = 0; (refusal = command_refusal_at(i)); i++) {
-		for (struct text rest = text_of(refusal->names); rest.bytes > 0;) {
-			struct text word = text_split(&rest, ' ');
-
-			if (word.bytes == name.bytes &&
-			    strncasecmp((const char *)word.data, (const char *)name.data,
-					name.bytes) == 0)
-				return refusal->reason;
-		}
-	}
-	return NULL;
-}

@@ -86,13 +86,4 @@ uint32_t command_key_at(const struct command *c, uint32_t key);
 const char *command_category_name(enum command_category category);
 enum command_category command_category_named(struct text name);
 
-/* Unsupported Redis commands: their names, separated by spaces, and the reason. */
-struct command_refusal {
-	const char *names, *reason;
-};
-
-/* Iterate over the refusals, or find a command's reason. Both return NULL if there is none. */
-const struct command_refusal *command_refusal_at(size_t index);
-const char *command_refusal(struct text name);
-
 #endif

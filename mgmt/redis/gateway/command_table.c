@@ -331,42 +331,6 @@ static const struct command commands[] = {
 	{ "cluster|keyslot", 3, 0, OFFLINE, HERE(slots_serve), "Returns a key's slot" },
 	{ "cluster|help", HELP(0) },
 };
-
-#define USE_HOSTED REPLY_USE_HOSTED
-
-static const struct command_refusal refusals[] = {
-	{ "lpush rpush lpushx rpushx lpop rpop lmpop blpop brpop blmpop lmove blmove rpoplpush"
-	  " brpoplpush lindex linsert llen lpos lrange lrem lset ltrim sort sort_ro",
-	  "the gateway has no lists" USE_HOSTED },
-	{ "sadd scard sdiff sdiffstore sinter sintercard sinterstore sismember smismember smembers"
-	  " smove spop srandmember srem sscan sunion sunionstore",
-	  "the gateway has no sets" USE_HOSTED },
-	{ "zadd zcard zcount zdiff zdiffstore zincrby zinter zintercard zinterstore zlexcount zmpop"
-	  " bzmpop zmscore zpopmax zpopmin bzpopmax bzpopmin zrandmember zrange zrangebylex"
-	  " zrangebyscore zrangestore zrank zrem zremrangebylex zremrangebyrank zremrangebyscore"
-	  " zrevrange zrevrangebylex zrevrangebyscore zrevrank zscan zscore zunion zunionstore"
-	  " geoadd geodist geohash geopos georadius georadius_ro georadiusbymember"
-	  " georadiusbymember_ro geosearch geosearchstore",
-	  "the gateway has no sorted sets" USE_HOSTED },
-	{ "xack xadd xautoclaim xclaim xdel xgroup xinfo xlen xpending xrange xread xreadgroup"
-	  " xrevrange xsetid xtrim",
-	  "the gateway has no streams" USE_HOSTED },
-	{ "pfadd pfcount pfmerge", "the gateway has no HyperLogLog" USE_HOSTED },
-	{ "hexpire hpexpire hexpireat hpexpireat hpersist httl hpttl hexpiretime hpexpiretime",
-	  "the gateway's hash fields cannot expire" USE_HOSTED ", or separate keys" },
-	{ "fcall fcall_ro", "the gateway has no functions" USE_HOSTED ", or EVAL" },
-	{ "module", "Cairn has no modules; use EVAL" },
-	{ "dump restore", "the gateway cannot serialize values" USE_HOSTED },
-	{ "save bgsave bgrewriteaof lastsave migrate",
-	  "every acknowledged write is already on disk; use cairnctl backups export to copy data" },
-	{ "swapdb",
-	  "a key's database is part of its stored name" USE_HOSTED ", or MOVE" },
-	{ "replicaof slaveof sync psync replconf failover shutdown",
-	  "replication is automatic; use cairnctl node" },
-	{ "slowlog latency",
-	  "the gateway does not time commands" USE_HOSTED ", or cairnctl latency" },
-	{ "monitor debug", "use cairnctl top, trace and latency" },
-};
 /* clang-format on */
 
 _Static_assert(ARRAY_LEN(commands) <= COMMANDS_MAX, "each has a bit in a user's rights");
@@ -379,9 +343,4 @@ const struct command *command_at(size_t index)
 size_t command_index(const struct command *c)
 {
 	return (size_t)(c - commands);
-}
-
-const struct command_refusal *command_refusal_at(size_t index)
-{
-	return index < ARRAY_LEN(refusals) ? &refusals[index] : NULL;
 }

@@ -2,8 +2,8 @@
 #include "mgmt/redis/gateway/request.h"
 
 #include "mgmt/redis/data/keys.h"
+#include "mgmt/redis/data/server_commands.h"
 #include "mgmt/redis/data/strings.h"
-#include "mgmt/redis/gateway/acl/server_commands.h"
 #include "mgmt/redis/gateway/execution/direct.h"
 #include "mgmt/redis/gateway/execution/eval.h"
 #include "mgmt/redis/gateway/execution/sequence.h"

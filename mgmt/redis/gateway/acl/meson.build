@@ -1,2 +1,2 @@
 # SPDX-License-Identifier: Apache-2.0
-redis_sources += files('acl.c', 'server_commands.c', 'user.c')
+redis_sources += files('acl.c', 'user.c')

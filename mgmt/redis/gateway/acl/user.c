@@ -5,7 +5,7 @@
 #include <openssl/sha.h>
 
 #include "mgmt/hosted/hosted_catalog.h"
-#include "mgmt/redis/gateway/acl/server_commands.h"
+#include "mgmt/redis/data/server_commands.h"
 
 #define NAME_BYTES_MAX 256u
 

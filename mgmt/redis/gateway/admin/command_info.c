@@ -3,6 +3,8 @@
 
 #include <ctype.h>
 
+#include "mgmt/redis/data/server_commands.h"
+
 #define COMMAND_FOREACH(c) for (const struct command *c = command_at(0); c; c = next_command(c))
 
 static const struct command *next_command(const struct command *c)
