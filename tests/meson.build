@@ -368,6 +368,7 @@ unit_tests = [
   {'name': 'redis_atomic', 'deps': redis_rig_dep},
   {'name': 'redis_services', 'deps': redis_rig_dep},
   {'name': 'redis_cluster', 'deps': redis_rig_dep},
+  {'name': 'redis_confined', 'deps': redis_rig_dep},
   {'name': 'redis_runs', 'deps': redis_rig_dep},
   {'name': 'redis_paused', 'deps': redis_rig_dep},
   {'name': 'redis_roster', 'deps': redis_rig_dep},

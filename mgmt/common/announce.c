@@ -53,8 +53,6 @@ bool announce_parse(const char *text, struct announce *ret_announce)
 
 const char *announce_check_names(const char *names)
 {
-	if (names[strspn(names, " ")] == 0)
-		return "contains no name";
 	for (const char *c = names; *c; c++) {
 		if (*c == ',' || (uint8_t)*c < ' ')
 			return "contains a comma or a control character";

@@ -343,7 +343,8 @@ const struct config_key config_keys[] = {
 		  "New applications should use cluster_port instead." },
 	{ "redis", "service_names", CONFIG_TEXT, AT(redis_service_names), .value = "\"mymaster\"",
 	  .help = "Service names that SENTINEL MASTERS lists, separated by spaces. Include every\n"
-		  "name that Sentinel clients use, and set the same names on all nodes." },
+		  "name that Sentinel clients use, and set the same names on all nodes.\n"
+		  "If empty, Sentinel clients find only the hosted databases." },
 	{ "redis", "announce", CONFIG_TEXT, AT(redis_announce), .value = "\"\"",
 	  .help = "\"HOST\" or \"HOST:PORT\" at which Sentinel and cluster clients reach this\n"
 		  "gateway, for use behind NAT or with a certificate for a host name. If empty,\n"

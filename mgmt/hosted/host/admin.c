@@ -186,8 +186,9 @@ static enum admin_job start_job(struct host *h)
 	struct admin *a = &h->admin;
 
 	if (a->users.commands.bytes == 0) {
-		buffer_add(&a->link.out,
-			   text_of("ACL CAT write\r\nCOMMAND LIST\r\nACL CAT admin\r\n"));
+		buffer_add(
+			&a->link.out,
+			text_of("ACL CAT\r\nACL CAT write\r\nCOMMAND LIST\r\nACL CAT admin\r\n"));
 		return ADMIN_NAMES;
 	}
 	/* While a script is running, only INFO is tried. */
@@ -246,6 +247,8 @@ static bool take_names(struct host *h, struct text reply)
 {
 	struct admin *a = &h->admin;
 
+	if (a->users.categories.bytes == 0 && users_set_categories(&a->users, reply))
+		return false;
 	if (a->users.writes.bytes == 0 && users_set_writes(&a->users, reply))
 		return false;
 	if (a->reply.bytes == 0) {

@@ -2,14 +2,10 @@
 #include "mgmt/hosted/host/users.h"
 
 #include "mgmt/hosted/hosted_catalog.h"
-
-#define DEFAULT_USER "user default on nopass ~* &* +@all"
+#include "mgmt/redis/gateway/acl/user_line.h"
 
 #define ENTRY_FOREACH(field, list) \
 	for (struct text rest_ = buffer_text(list), field; buffer_take_field(&rest_, &field);)
-
-#define RULE_FOREACH(rule, line) \
-	for (struct text rest_ = rules_of(line), rule; (rule = text_split(&rest_, ' ')).bytes > 0;)
 
 /* MONITOR is absent, because it would show the host's barriers, each of which causes another. */
 static const char *const harmless[] = {
@@ -102,6 +98,11 @@ bool users_set_writes(struct users *u, struct text writes)
 	return take_strings(writes, &u->writes);
 }
 
+bool users_set_categories(struct users *u, struct text categories)
+{
+	return take_strings(categories, &u->categories);
+}
+
 bool users_is_write(const struct users *u, struct text command)
 {
 	return has_field(&u->writes, command);
@@ -110,6 +111,7 @@ bool users_is_write(const struct users *u, struct text command)
 void users_free(struct users *u)
 {
 	buffer_free(&u->writes);
+	buffer_free(&u->categories);
 	buffer_free(&u->commands);
 	buffer_free(&u->denials);
 }
@@ -157,41 +159,15 @@ uint32_t users_disable(struct text name, struct buffer *out)
 
 /* ---- the stored users: "user NAME RULE..." per line, as user_write() formats them ---- */
 
-static struct text name_of(struct text line)
-{
-	return text_is(text_split(&line, ' '), "user") ? text_split(&line, ' ') : text_of("");
-}
-
-static struct text rules_of(struct text line)
-{
-	text_split(&line, ' ');
-	text_split(&line, ' ');
-	return line;
-}
-
-static bool has_rule(struct text line, struct text wanted)
-{
-	RULE_FOREACH (rule, line)
-		if (text_equal(rule, wanted))
-			return true;
-	return false;
-}
-
-static bool is_limit(struct text rule)
-{
-	return text_begins(rule, text_of(HOSTED_USER_RULE));
-}
-
 static bool may_use_database(const struct users *u, struct text line)
 {
 	bool is_limited = false;
 
-	RULE_FOREACH (rule, line) {
-		if (!is_limit(rule))
-			continue;
-		if (text_equal(text_from(rule, strlen(HOSTED_USER_RULE)), text_of(u->database)))
+	USER_LINE_FOREACH (rule, line) {
+		if (text_begins(rule, text_of(HOSTED_USER_RULE)) &&
+		    text_equal(text_from(rule, strlen(HOSTED_USER_RULE)), text_of(u->database)))
 			return true;
-		is_limited = true;
+		is_limited |= user_line_is_limit(rule);
 	}
 	return !is_limited;
 }
@@ -199,17 +175,17 @@ static bool may_use_database(const struct users *u, struct text line)
 /* As in the gateway, an unknown rule disables its user. A selector would escape the denials. */
 static bool is_on(struct text line)
 {
-	RULE_FOREACH (rule, line)
+	USER_LINE_FOREACH (rule, line)
 		if (!memchr("#~%&+-", rule.data[0], 6) && !text_is(rule, "on") &&
-		    !text_is(rule, "nopass") && !is_limit(rule))
+		    !text_is(rule, "nopass") && !user_line_is_limit(rule))
 			return false;
-	return has_rule(line, text_of("on"));
+	return user_line_has(line, text_of("on"));
 }
 
 static bool is_enabled(const struct users *u, struct text line)
 {
 	return is_on(line) && may_use_database(u, line) &&
-	       !(u->needs_password && has_rule(line, text_of("nopass")));
+	       !(u->needs_password && user_line_has(line, text_of("nopass")));
 }
 
 static void add_denials(const struct users *u, const char *const *rules, size_t count,
@@ -220,30 +196,35 @@ static void add_denials(const struct users *u, const char *const *rules, size_t 
 			buffer_add_field(words, text_of(rules[i]));
 }
 
+static bool has_name(const struct users *u, struct text name)
+{
+	if (!text_begins(name, text_of("@")))
+		return has_field(&u->commands, name);
+	return text_is(name, "@all") || has_field(&u->categories, text_from(name, 1));
+}
+
 static void add_rules(const struct users *u, struct text line, struct buffer *words)
 {
 	const struct text all_keys = text_of("~*"), all_channels = text_of("&*");
-	bool has_all_keys = has_rule(line, all_keys),
-	     has_all_channels = has_rule(line, all_channels);
+	bool has_all_keys = user_line_has(line, all_keys),
+	     has_all_channels = user_line_has(line, all_channels);
 
-	RULE_FOREACH (rule, line) {
-		struct text rest = text_from(rule, 1);
+	USER_LINE_FOREACH (rule, line) {
 		uint8_t sign = rule.data[0];
 
 		/* The server rejects other patterns after one that matches everything. */
 		if ((has_all_keys && (sign == '~' || sign == '%') && !text_equal(rule, all_keys)) ||
 		    (has_all_channels && sign == '&' && !text_equal(rule, all_channels)))
 			continue;
-		/* It also rejects a command that only later releases have. */
-		if ((sign == '+' || sign == '-') && !text_begins(rest, text_of("@")) &&
-		    !has_field(&u->commands, rest))
+		/* It also rejects a command or category that only other releases have. */
+		if ((sign == '+' || sign == '-') && !has_name(u, text_from(rule, 1)))
 			continue;
-		if (!is_limit(rule))
+		if (!user_line_is_limit(rule))
 			buffer_add_field(words, rule);
 	}
 	if (!has_all_keys)
 		add_denials(u, write_all, ARRAY_LEN(write_all), words);
-	if (!has_all_keys && !has_rule(line, text_of("%R~*")))
+	if (!has_all_keys && !user_line_has(line, text_of("%R~*")))
 		add_denials(u, read_all, ARRAY_LEN(read_all), words);
 	buffer_add(words, buffer_text(&u->denials));
 }
@@ -253,7 +234,7 @@ static void emit_user(const struct users *u, struct text line, struct buffer *ou
 	struct buffer words = { 0 };
 
 	add_words(&words, "ACL SETUSER");
-	buffer_add_field(&words, name_of(line));
+	buffer_add_field(&words, user_line_name(line));
 	add_words(&words, "reset");
 	if (is_enabled(u, line))
 		add_rules(u, line, &words);
@@ -266,10 +247,10 @@ static struct text find_line(struct text stored, struct text name)
 	while (stored.bytes > 0) {
 		struct text line = text_split(&stored, '\n');
 
-		if (text_equal(name_of(line), name))
+		if (text_equal(user_line_name(line), name))
 			return line;
 	}
-	return text_of(text_equal(name, text_of("default")) ? DEFAULT_USER : "");
+	return text_of(text_equal(name, text_of("default")) ? USER_DEFAULT_LINE : "");
 }
 
 /* The server does not report which password a client used, so any removal counts. */
@@ -277,10 +258,10 @@ static bool revokes(const struct users *u, struct text before, struct text after
 {
 	if (!is_enabled(u, before))
 		return false;
-	if (!is_enabled(u, after) || has_rule(after, text_of("nopass")))
+	if (!is_enabled(u, after) || user_line_has(after, text_of("nopass")))
 		return !is_enabled(u, after);
-	RULE_FOREACH (rule, before)
-		if ((rule.data[0] == '#' || text_is(rule, "nopass")) && !has_rule(after, rule))
+	USER_LINE_FOREACH (rule, before)
+		if ((rule.data[0] == '#' || text_is(rule, "nopass")) && !user_line_has(after, rule))
 			return true;
 	return false;
 }
@@ -289,7 +270,7 @@ static bool revokes(const struct users *u, struct text before, struct text after
 static void change_user(const struct users *u, struct text before, struct text after,
 			struct buffer *out, struct buffer *names)
 {
-	struct text name = name_of(after.bytes > 0 ? after : before);
+	struct text name = user_line_name(after.bytes > 0 ? after : before);
 
 	if (text_equal(before, after) || name.bytes == 0 ||
 	    text_equal(name, text_of(USERS_INTERNAL)))
@@ -313,7 +294,7 @@ void users_change(const struct users *u, const struct text *before, struct text 
 	change_user(u, before ? find_line(*before, usual) : none, find_line(after, usual), out,
 		    names);
 	for (struct text rest = after; rest.bytes > 0;) {
-		struct text line = text_split(&rest, '\n'), name = name_of(line);
+		struct text line = text_split(&rest, '\n'), name = user_line_name(line);
 
 		if (!text_equal(name, usual) && find_line(after, name).data == line.data)
 			change_user(u, before ? find_line(*before, name) : none, line, out, names);
@@ -321,7 +302,7 @@ void users_change(const struct users *u, const struct text *before, struct text 
 	for (struct text rest = before ? *before : none; rest.bytes > 0;) {
 		struct text line = text_split(&rest, '\n');
 
-		if (find_line(after, name_of(line)).bytes == 0)
+		if (find_line(after, user_line_name(line)).bytes == 0)
 			change_user(u, line, none, out, names);
 	}
 }
@@ -331,7 +312,7 @@ bool users_have_password(struct text stored)
 	while (stored.bytes > 0) {
 		struct text line = text_split(&stored, '\n');
 
-		RULE_FOREACH (rule, line)
+		USER_LINE_FOREACH (rule, line)
 			if (rule.data[0] == '#' && is_on(line))
 				return true;
 	}

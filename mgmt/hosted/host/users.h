@@ -17,11 +17,12 @@
 
 /* Zero it first. Each list consists of fields (buffer_add_field). */
 struct users {
-	const char *database;	/* disable the users that are limited to others */
-	bool needs_password;	/* disable the users that have none */
-	struct buffer commands; /* the server's command names */
-	struct buffer writes;	/* the names of those that change data */
-	struct buffer denials;	/* the rules that end every user's list */
+	const char *database;	  /* disable the users that are limited to others */
+	bool needs_password;	  /* disable the users that have none */
+	struct buffer commands;	  /* the server's command names */
+	struct buffer categories; /* the server's ACL categories */
+	struct buffer writes;	  /* the names of those that change data */
+	struct buffer denials;	  /* the rules that end every user's list */
 };
 
 /*
@@ -31,7 +32,8 @@ struct users {
  */
 bool users_init(struct users *u, struct text commands, struct text administrative);
 
-/* Store the server's reply to ACL CAT write. Returns false unless it is an array of strings. */
+/* Store the reply to ACL CAT or ACL CAT write. Returns false unless it is an array of strings. */
+bool users_set_categories(struct users *u, struct text categories);
 bool users_set_writes(struct users *u, struct text writes);
 bool users_is_write(const struct users *u, struct text command);
 void users_free(struct users *u);

@@ -23,7 +23,7 @@ struct request;
 struct share {
 	uint16_t first, end; /* its slots, excluding `end` */
 	uint8_t index;
-	uint8_t db; /* the database that the client knows as 0 */
+	uint8_t db; /* the database that the client knows as 0, unless its user has a home */
 };
 
 /* The boundaries are those that redis-cli --cluster create chooses. */

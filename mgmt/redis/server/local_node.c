@@ -161,6 +161,8 @@ struct backend_facts local_node_facts(struct local_node *n, uint64_t since_ns, u
 	struct backend_facts facts = {
 		.disks = max_u32(s->state.copies_min, 1),
 		.raft = s->state.engine == ENGINE_RAFT,
+		.cluster_version =
+			s->updated_ns != 0 ? membership_version(&s->state) : RELEASE_UNKNOWN,
 		.node = (uint32_t)n->config->node_id,
 		.store_bytes_max = n->config->memory_value_bytes,
 	};

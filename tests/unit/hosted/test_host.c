@@ -578,6 +578,7 @@ static void expect_change(bool needs_password, const char *before, const char *a
 	encode(&known, "get config config|get config|set future migrate slowlog|get flushdb scan");
 	encode(&administrative, "config|get config|set slowlog|get future");
 	assert_true(users_init(&u, buffer_text(&known), buffer_text(&administrative)));
+	assert_true(users_set_categories(&u, text_of("*1\r\n$4\r\nread\r\n")));
 	users_change(&u, before ? &old : NULL, text_of(after), &out, &names);
 	expect_commands(buffer_text(&out), commands);
 	for (const char *at = commands; *at; at++)
@@ -598,8 +599,8 @@ static void users_lose_dangerous_commands(void **state)
 	expect_change(false, NULL, "", "ACL SETUSER default reset on nopass ~* &* +@all" DENIALS);
 	expect_change(true, NULL, "", "ACL SETUSER default reset");
 	expect_change(true, DEFAULT_OFF,
-		      DEFAULT_OFF "user a on #1 ~* %R~x &c &* -@all +GET +hexpire",
-		      "ACL SETUSER a reset on #1 ~* &* -@all +GET" DENIALS);
+		      DEFAULT_OFF "user a on #1 ~* %R~x &c &* -@all +GET +hexpire -@array +@READ",
+		      "ACL SETUSER a reset on #1 ~* &* -@all +GET +@READ" DENIALS);
 	expect_change(false, "",
 		      "user a on #1 (+@all)\nuser a on #2\nuser cairn-host off\nnonsense",
 		      "ACL SETUSER a reset");
@@ -618,6 +619,8 @@ static void limited_users_reach_only_their_keys_and_databases(void **state)
 		      "ACL SETUSER a reset on #1 ~*" DENIALS);
 	expect_change(false, "user a on #1 ~*", "user a on #1 hosted=job ~*",
 		      "ACL SETUSER a reset;CLIENT KILL USER a");
+	expect_change(false, "", "user a on #1 db=1 ~*\nuser b on #1 resetdbs ~*",
+		      "ACL SETUSER a reset;ACL SETUSER b reset");
 }
 
 static void revoked_credentials_end_connections(void **state)

@@ -59,6 +59,7 @@ struct rig {
 	const char *undecided; /* keys with this prefix cannot be read; may be NULL */
 	const char *in_flight; /* reads of this key fail as undecided; may be NULL */
 	uint64_t lock_wait_ns; /* of the next transaction, which gets BUSY if it lacks the time */
+	bool has_old_node;     /* the cluster version is 0.7.0 */
 	bool lacks_sequencer;
 	bool aborts_txns;	   /* each attempt aborts after decide(), and another follows */
 	bool lacks_txns;	   /* transactions get OLD_RELEASE */

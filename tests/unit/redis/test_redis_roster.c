@@ -398,6 +398,36 @@ static void announce_owner(uint8_t node, enum hosted_role role)
 	store_directly(".redis/hosted/jobs/owner", value, sizeof(value));
 }
 
+/* A client may use every master that it discovers, so they must all lead to its own keys. */
+static void test_sentinel_keeps_to_one_key_space(void **state)
+{
+	struct hosted_definition d = { .name = "jobs", .port = 6390, .phase = HOSTED_READY };
+
+	(void)state;
+	dial(&far, 0);
+	dial(&b, 1);
+	hosted_set_memory(&d, HOSTED_MEMORY_MIN);
+	store_directly(HOSTED_CATALOG_KEY, &d, sizeof(d));
+	announce_owner(0, HOSTED_ROLE_OWNER);
+	talk(&a,
+	     "acl setuser web on >p db=1 +@all;acl setuser worker on >q hosted=jobs;"
+	     "acl setuser mail on >r hosted=mail",
+	     "+OK;+OK;+OK");
+	talk(&far, "auth p;sentinel masters;sentinel master jobs;sentinel master hosted:jobs",
+	     "+OK;*1 *18 $4 name $8 mymaster;-ERR No such;-ERR No such");
+	talk(&far, "auth q;sentinel masters;sentinel master mymaster;sentinel master misspelt",
+	     "+OK;*2 *18 $4 name $11 hosted:jobs;-ERR No such;-ERR No such");
+	talk(&far, "auth r;sentinel masters;sentinel master jobs", "+OK;*0;-ERR No such");
+	talk(&b, "auth p;subscribe +switch-master", "+OK;*3");
+	rig_run(rig, 1000);
+	announce_owner(2, HOSTED_ROLE_OWNER);
+	rig_run(rig, 1000);
+	talk(&b, "ping", "*2 $4 pong");
+	rig->gateway[0].settings.service_names[0] = 0;
+	talk(&far, "reset;sentinel masters;sentinel master mymaster;sentinel master jobs",
+	     "+RESET;*2 *18 $4 name $11 hosted:jobs;-ERR No such;*18 $4 name $4 jobs");
+}
+
 static void test_sentinel_follows_a_hosted_database(void **state)
 {
 	struct hosted_definition d = { .name = "jobs", .port = 6390, .phase = HOSTED_READY };
@@ -438,7 +468,7 @@ static void test_bad_announce_settings(void **state)
 	assert_null(announce_check_names("a unhosted:b"));
 	assert_non_null(announce_check_names("a hosted:b"));
 	assert_non_null(announce_check_names("a,b"));
-	assert_non_null(announce_check_names(" "));
+	assert_null(announce_check_names(" "));
 }
 
 /* ---- scripts ---- */
@@ -593,6 +623,7 @@ int main(void)
 		TEST(test_a_client_without_a_user_receives_only_events),
 		TEST(test_no_events_without_sentinel_clients),
 		TEST(test_announced_addresses_and_names),
+		TEST(test_sentinel_keeps_to_one_key_space),
 		TEST(test_sentinel_follows_a_hosted_database),
 		cmocka_unit_test(test_bad_announce_settings),
 		TEST(test_a_loaded_script_is_known_everywhere),

@@ -4,11 +4,12 @@
 #include <openssl/rand.h>
 #include <stdio.h>
 
+#include "mgmt/redis/gateway/acl/databases.h"
 #include "mgmt/redis/gateway/admin/sentinel.h"
 #include "mgmt/redis/gateway/gateway.h"
+#include "replication/core/release.h"
 
 #define MAXMEMORY	"maxmemory="
-#define DEFAULT_USER	"user default on nopass ~* &* +@all"
 #define OPERATOR	"user operator on ~* &* +@all"
 #define LINES_BYTES_MAX (256u << 10)
 #define RULES_MAX	4096u
@@ -56,13 +57,30 @@ static bool is_open(const struct connection *c, const struct user *u)
 	return u && u->is_on && u->needs_no_password && c->origin != CONNECTION_REMOTE;
 }
 
-void acl_log_out(struct connection *c)
+/* Return the user of a connection that has not logged in, or NULL. */
+static struct user *initial_user(const struct connection *c)
 {
-	struct acl *a = &c->gateway->acl;
+	const struct acl *a = &c->gateway->acl;
 	struct user *u = find(a, text_of("default"));
 
+	return c->origin == CONNECTION_OPERATOR ? a->root : is_open(c, u) ? u : NULL;
+}
+
+static void set_user(struct connection *c, struct user *u)
+{
+	c->user = u;
+	if (!u)
+		return;
+	c->home = u->home;
+	if (!c->has_selected)
+		c->db = u->home == USER_NO_HOME ? c->share.db : u->home;
+}
+
+void acl_log_out(struct connection *c)
+{
 	buffer_free(&c->login);
-	c->user = c->origin == CONNECTION_OPERATOR ? a->root : is_open(c, u) ? u : NULL;
+	c->has_selected = false;
+	set_user(c, initial_user(c));
 }
 
 static bool accepts_password(const struct connection *c, const struct user *u, const uint8_t *hash)
@@ -70,16 +88,24 @@ static bool accepts_password(const struct connection *c, const struct user *u, c
 	return (u && u->is_on && user_has_password(u, hash)) || is_open(c, u);
 }
 
-/* After an ACL change, close the connection if its credentials or subscriptions are revoked. */
+/*
+ * After an ACL change, close the connection if its credentials or subscriptions are revoked. If its
+ * user has another home, close it too, because its keys and channels must not change under it.
+ */
 static void reauthorize(struct connection *c)
 {
 	struct user *u = find(&c->gateway->acl, buffer_text(&c->login));
 
-	if (c->login.bytes == 0)
-		acl_log_out(c);
-	else
+	if (c->login.bytes > 0)
 		c->user = accepts_password(c, u, c->password) ? u : NULL;
-	if (c->login.bytes > 0 && !c->user)
+	else if (c->user && c->command)
+		c->user = initial_user(c);
+	else /* it has used no database yet */
+		set_user(c, initial_user(c));
+	bool is_revoked = c->login.bytes > 0 && !c->user;
+	bool has_moved = c->user && c->user->home != c->home;
+
+	if (is_revoked || has_moved)
 		connection_end(c);
 	if (!pubsub_is_allowed(c))
 		connection_kill(c);
@@ -97,7 +123,7 @@ static void load_users(struct gateway *g, struct text lines)
 	clear_users(a);
 	while (lines.bytes > 0)
 		load_user(a, text_split(&lines, '\n'));
-	load_user(a, text_of(DEFAULT_USER));
+	load_user(a, text_of(USER_DEFAULT_LINE));
 	LIST_FOREACH (link, &g->connections)
 		reauthorize(CONTAINER(link, struct connection, link));
 }
@@ -317,15 +343,18 @@ static bool deny_argument(struct request *r, const char *kind)
 bool acl_log_in(struct request *r, struct text name, struct text password)
 {
 	struct connection *c = r->connection;
-	struct user *u = find(&r->gateway->acl, name);
 	uint8_t hash[USER_HASH_BYTES];
+
+	if (text_equal(name, text_of("default")))
+		name = user_line_identify(buffer_text(&r->gateway->acl.lines), password);
+	struct user *u = find(&r->gateway->acl, name);
 
 	/* Subscriptions that were made without a user receive no published messages. */
 	if (!c->user && pubsub_count(c) > 0)
 		return reply_error(&r->reply,
 				   "ERR this connection subscribed before it authenticated; "
 				   "authenticate first, or unsubscribe");
-	user_hash(password, hash);
+	user_line_hash(password, hash);
 	if (!accepts_password(c, u, hash)) {
 		r->gateway->count.wrong_passwords++;
 		acl_note_refusal(r, ACL_LOGIN_FAILED, u,
@@ -337,8 +366,12 @@ bool acl_log_in(struct request *r, struct text name, struct text password)
 		return reply_error(&r->reply,
 				   "WRONGPASS invalid username-password pair or user is disabled.");
 	}
+	if (pubsub_count(c) > 0 && u->home != c->home)
+		return reply_error(&r->reply,
+				   "ERR this connection is subscribed to the channels of another "
+				   "database; unsubscribe first");
 	c->wrong_passwords = 0;
-	c->user = u;
+	set_user(c, u);
 	memcpy(c->password, hash, sizeof(hash));
 	c->login.bytes = 0;
 	buffer_add(&c->login, name);
@@ -362,6 +395,8 @@ static bool allows_arguments(struct request *r)
 	const struct user *u = request_user(r);
 	const struct command *c = r->command;
 
+	if (u->home != USER_NO_HOME && (databases_used(r) & ~u->databases))
+		return deny_argument(r, "database");
 	for (uint32_t i = 0; i < r->key_count && !u->has_all_keys; i++)
 		if (!user_may_use(u, request_key(r, i).text, command_writes(c)))
 			return deny_argument(r, "key");
@@ -395,22 +430,16 @@ bool acl_allows(struct request *r)
 
 /* ---- ACL commands, which use the stored key rather than the cache ---- */
 
-static struct text name_in(struct text line)
-{
-	text_split(&line, ' ');
-	return text_split(&line, ' ');
-}
-
 /* Return the user's line, or an empty text. Appends all other lines to `others`, if not NULL. */
 static struct text line_of(struct text lines, struct text name, struct buffer *others)
 {
-	struct text found = text_of(text_equal(name, text_of("default")) ? DEFAULT_USER : "");
+	struct text found = text_of(text_equal(name, text_of("default")) ? USER_DEFAULT_LINE : "");
 	bool is_first = true;
 
 	while (lines.bytes > 0) {
 		struct text line = text_split(&lines, '\n');
 
-		if (name.bytes > 0 && text_equal(name_in(line), name)) {
+		if (name.bytes > 0 && text_equal(user_line_name(line), name)) {
 			found = is_first ? line : found;
 			is_first = false;
 		} else if (others) {
@@ -476,6 +505,22 @@ static bool apply_rules(struct request *r, struct user *u)
 	return true;
 }
 
+/*
+ * An older gateway disables a user with a db= rule, but it drops that rule when it changes the
+ * user.
+ */
+static bool is_supported(struct request *r, const struct user *u)
+{
+	uint8_t version = backend_facts(r->gateway->queues.backend, 0).cluster_version;
+
+	if (u->home == USER_NO_HOME || release_supports(version, FEATURE_DATABASE_RULES))
+		return true;
+	return reply_error(&r->reply,
+			   "ERR db= and resetdbs need cluster version 0.8.0, but this node reports "
+			   "%s. Upgrade and start all nodes; see cairnctl cluster info",
+			   release_name(version));
+}
+
 static size_t setuser_run(struct job *j, struct item *item)
 {
 	struct request *r = request_of(j);
@@ -490,7 +535,7 @@ static size_t setuser_run(struct job *j, struct item *item)
 	struct user *u = user_read(line_of(item_value(item), r->argv[2], &lines));
 
 	u = u ? u : user_new(r->argv[2]);
-	if (apply_rules(r, u)) {
+	if (apply_rules(r, u) && is_supported(r, u)) {
 		user_write(u, &lines);
 		buffer_add(&lines, text_of("\n"));
 		if (lines.bytes > LINES_BYTES_MAX)
@@ -541,15 +586,15 @@ void acl_deluser(struct request *r)
 
 static void reply_user(struct reply *reply, const struct user *u)
 {
-	static const char *const names[USER_LISTS] = { "passwords", "hosted", "keys", "channels",
-						       "commands" };
+	static const char *const names[USER_LISTS] = { "passwords", "hosted",	"databases",
+						       "keys",	    "channels", "commands" };
 	struct text hashes = buffer_text(&u->list[USER_PASSWORDS]), hash;
 	struct reply passwords = reply_temporary(reply);
 	struct buffer rules = { 0 };
 	size_t count = 0;
-	enum user_list last = u->list[USER_HOSTED].bytes > 0 ? USER_HOSTED : USER_KEYS;
+	bool is_confined = u->list[USER_HOSTED].bytes > 0 || u->list[USER_DATABASES].bytes > 0;
 
-	reply_map(reply, 3 + USER_LISTS - last);
+	reply_map(reply, 6u + is_confined);
 	reply_string(reply, "flags");
 	reply_set(reply, 1u + u->needs_no_password);
 	reply_string(reply, u->is_on ? "on" : "off");
@@ -560,7 +605,9 @@ static void reply_user(struct reply *reply, const struct user *u)
 	reply_string(reply, names[USER_PASSWORDS]);
 	reply_array(reply, count);
 	reply_take(reply, &passwords);
-	for (enum user_list i = USER_COMMANDS; i >= last; i--, rules.bytes = 0) {
+	for (enum user_list i = USER_COMMANDS; i > USER_PASSWORDS; i--, rules.bytes = 0) {
+		if (i < USER_KEYS && u->list[i].bytes == 0)
+			continue;
 		user_write_list(u, i, &rules);
 		reply_string(reply, names[i]);
 		reply_bulk(reply, buffer_text(&rules));
@@ -580,7 +627,7 @@ static void reply_lines_of(struct request *r, struct text lines)
 	size_t count = 1;
 
 	for (lines = buffer_text(&others);; line = text_split(&lines, '\n'), count++) {
-		reply_bulk(&listed, text_is(r->argv[1], "users") ? name_in(line) : line);
+		reply_bulk(&listed, text_is(r->argv[1], "users") ? user_line_name(line) : line);
 		if (lines.bytes == 0)
 			break;
 	}

@@ -81,7 +81,8 @@ bool acl_has_passwords(const struct acl *a);
 
 /*
  * acl_log_out() restores the user of a new connection. acl_log_in() returns false with an error
- * reply if the credentials are wrong.
+ * reply if the credentials are wrong. Unless the client has selected a database, both move the
+ * connection to the user's home.
  */
 void acl_log_out(struct connection *c);
 bool acl_log_in(struct request *r, struct text name, struct text password);

@@ -2,7 +2,6 @@
 #include "mgmt/redis/gateway/acl/user.h"
 
 #include <openssl/crypto.h>
-#include <openssl/sha.h>
 
 #include "mgmt/hosted/hosted_catalog.h"
 #include "mgmt/redis/data/server_commands.h"
@@ -10,6 +9,9 @@
 #define NAME_BYTES_MAX 256u
 
 #define READ_ONLY "%R~"
+#define TWO_LIMITS                                                                            \
+	"A user is confined either with db= to databases of the gateway, or with hosted= to " \
+	"whole hosted databases; create one user for each"
 
 #define RULE_FOREACH(rule, u, which)                                  \
 	for (struct text rest = buffer_text(&(u)->list[which]), rule; \
@@ -74,15 +76,6 @@ static void add(struct user *u, enum user_list which, struct text rule)
 	buffer_add_field(&u->list[which], rule);
 }
 
-struct text user_hash(struct text password, uint8_t buf[USER_HASH_BYTES])
-{
-	uint8_t digest[SHA256_DIGEST_LENGTH];
-
-	buf[0] = '#';
-	text_of_hex(SHA256(password.data, password.bytes, digest), sizeof(digest), buf + 1);
-	return (struct text) { buf, USER_HASH_BYTES };
-}
-
 static bool is_hash(struct text t)
 {
 	for (size_t i = 0; i < t.bytes; i++)
@@ -94,7 +87,7 @@ static bool is_hash(struct text t)
 static const char *apply_password(struct user *u, uint8_t sign, struct text given)
 {
 	uint8_t buf[USER_HASH_BYTES];
-	struct text hash = user_hash(given, buf);
+	struct text hash = user_line_hash(given, buf);
 
 	if ((sign == '#' || sign == '!') && !is_hash(given))
 		return "The password hash must be exactly 64 characters and contain only lowercase"
@@ -151,7 +144,8 @@ static bool apply_word(struct user *u, struct text rule)
 		{ "allchannels", "&*" },
 		{ "allcommands", "+@all" },
 		{ "nocommands", "-@all" },
-		{ "reset", "off resetpass resetkeys resetchannels -@all" },
+		{ "reset", "off resetpass resetkeys resetchannels alldbs -@all" },
+		{ "clearselectors", "" },
 		{ "sanitize-payload", "" },
 		{ "skip-sanitize-payload", "" },
 	};
@@ -175,6 +169,10 @@ static bool apply_word(struct user *u, struct text rule)
 		u->list[USER_KEYS].bytes = 0;
 	} else if (text_is(rule, "resetchannels")) {
 		u->list[USER_CHANNELS].bytes = 0;
+	} else if (text_is(rule, "alldbs")) {
+		u->list[USER_DATABASES].bytes = 0;
+		u->databases = UINT16_MAX;
+		u->home = USER_NO_HOME;
 	} else {
 		return false;
 	}
@@ -189,8 +187,48 @@ static const char *apply_hosted(struct user *u, struct text rule)
 	memcpy(name, given.data, min_u64(given.bytes, HOSTED_NAME_BYTES));
 	if (!hosted_name_is_valid(name))
 		return "Not the name of a hosted database; see cairnctl hosted list";
+	if (u->home != USER_NO_HOME)
+		return TWO_LIMITS;
 	add(u, USER_HOSTED, rule);
 	return NULL;
+}
+
+/* The rule replaces any earlier one. It is stored in lower case, with its first database first. */
+static const char *set_databases(struct user *u, struct user_databases databases)
+{
+	struct buffer rule = { 0 };
+
+	if (u->list[USER_HOSTED].bytes > 0)
+		return TWO_LIMITS;
+	if (databases.bitmap == 0)
+		buffer_add(&rule, text_of(USER_NO_DB_RULE));
+	else
+		buffer_printf(&rule, USER_DB_RULE "%u", databases.first);
+	for (uint8_t db = 0; db < CALL_DATABASES; db++)
+		if ((databases.bitmap >> db & 1) && db != databases.first)
+			buffer_printf(&rule, ",%u", db);
+	u->list[USER_DATABASES].bytes = 0;
+	add(u, USER_DATABASES, buffer_text(&rule));
+	buffer_free(&rule);
+	u->databases = databases.bitmap;
+	u->home = databases.first;
+	return NULL;
+}
+
+static bool is_db_rule(struct text rule)
+{
+	size_t bytes = strlen(USER_DB_RULE);
+
+	return rule.bytes >= bytes && text_is((struct text) { rule.data, bytes }, USER_DB_RULE);
+}
+
+static const char *apply_databases(struct user *u, struct text rule)
+{
+	struct user_databases databases;
+	const char *error =
+		user_line_parse_databases(text_from(rule, strlen(USER_DB_RULE)), &databases);
+
+	return error ? error : set_databases(u, databases);
 }
 
 const char *user_apply(struct user *u, struct text rule)
@@ -205,6 +243,10 @@ const char *user_apply(struct user *u, struct text rule)
 		return apply_commands(u, rule);
 	if (text_begins(rule, text_of(HOSTED_USER_RULE)))
 		return apply_hosted(u, rule);
+	if (is_db_rule(rule))
+		return apply_databases(u, rule);
+	if (text_is(rule, USER_NO_DB_RULE))
+		return set_databases(u, (struct user_databases) { 0 });
 	if (text_begins(rule, text_of("%RW~")))
 		rule = text_from(rule, 3);
 	if (rule.data[0] == '~' || text_begins(rule, text_of(READ_ONLY))) {
@@ -220,14 +262,27 @@ const char *user_apply(struct user *u, struct text rule)
 	return NULL;
 }
 
+/* Sentinel clients check a master with ROLE, and many libraries read settings when they start. */
+static bool affects_other_databases(const struct command *c)
+{
+	if (strcmp(c->name, "role") == 0 || strcmp(c->name, "config|get") == 0)
+		return false;
+	return command_is(c, COMMAND_ADMIN) || strcmp(c->name, "script|flush") == 0;
+}
+
 void user_confine(struct user *u)
 {
 	static const char rules[] =
 		"resetkeys resetchannels -@all +@connection -@admin -@dangerous "
 		"+subscribe +unsubscribe +psubscribe +punsubscribe";
+	const struct command *c;
 
 	for (struct text rest = text_of(rules); rest.bytes > 0 && u->list[USER_HOSTED].bytes > 0;)
 		user_apply(u, text_split(&rest, ' '));
+	for (size_t i = 0; u->home != USER_NO_HOME && (c = command_at(i)); i++)
+		u->may[i] &= !affects_other_databases(c);
+	if (u->databases == 0) /* a confined user's channels belong to a database */
+		user_apply(u, text_of("resetchannels"));
 }
 
 void user_write_list(const struct user *u, enum user_list list, struct buffer *out)
@@ -271,6 +326,14 @@ bool user_has_password(const struct user *u, const uint8_t hash[USER_HASH_BYTES]
 	RULE_FOREACH (known, u, USER_PASSWORDS)
 		has |= CRYPTO_memcmp(known.data, hash, USER_HASH_BYTES) == 0;
 	return has;
+}
+
+bool user_may_use_hosted(const struct user *u, struct text name)
+{
+	RULE_FOREACH (rule, u, USER_HOSTED)
+		if (text_equal(text_from(rule, strlen(HOSTED_USER_RULE)), name))
+			return true;
+	return u->list[USER_HOSTED].bytes == 0 && u->home == USER_NO_HOME;
 }
 
 bool user_may_use(const struct user *u, struct text key, bool writes)

@@ -6,15 +6,17 @@
 #ifndef CAIRN_MGMT_REDIS_GATEWAY_USER_H
 #define CAIRN_MGMT_REDIS_GATEWAY_USER_H
 
+#include "mgmt/redis/gateway/acl/user_line.h"
 #include "mgmt/redis/gateway/command.h"
 #include "mgmt/redis/resp/table.h"
 
-#define USER_HASH_BYTES 65u /* '#' followed by the SHA-256 in hexadecimal */
+#define USER_NO_HOME 0xffu
 
 /* Each list holds the text of its rules as fields (buffer_add_field). */
 enum user_list {
 	USER_PASSWORDS,
-	USER_HOSTED, /* if there are any, the only databases that the user may use */
+	USER_HOSTED,	/* if there are any, the only databases that the user may use */
+	USER_DATABASES, /* at most one rule, which confines the user to databases of the gateway */
 	USER_KEYS,
 	USER_CHANNELS,
 	USER_COMMANDS,
@@ -27,6 +29,12 @@ struct user {
 	bool is_on;
 	bool needs_no_password;
 	bool has_all_keys;
+	uint16_t databases; /* a bitmap of those that the user may use at the gateway */
+	/*
+	 * The first database in USER_DATABASES, or USER_NO_HOME without such a rule. The user's
+	 * connections start in it, and its channels belong to it.
+	 */
+	uint8_t home;
 	bool may[COMMANDS_MAX];
 	struct buffer list[USER_LISTS];
 	uint8_t name[];
@@ -50,16 +58,23 @@ const char *user_apply(struct user *u, struct text rule);
 void user_write(const struct user *u, struct buffer *out);
 struct user *user_read(struct text line);
 
-/* If the user is limited to hosted databases, remove all rights but those of a Sentinel client. */
+/*
+ * Remove the rights with which a confined user could affect other databases. A user of hosted
+ * databases keeps only those of a Sentinel client. The result must not be stored.
+ */
 void user_confine(struct user *u);
 
 /* Write the rules of one list, separated by spaces. */
 void user_write_list(const struct user *u, enum user_list list, struct buffer *out);
 
-/* Hash a password into buf, in the form of an ACL rule. */
-struct text user_hash(struct text password, uint8_t buf[USER_HASH_BYTES]);
 bool user_has_password(const struct user *u, const uint8_t hash[USER_HASH_BYTES]);
 
+static inline bool user_may_use_db(const struct user *u, uint8_t db)
+{
+	return u->databases >> db & 1;
+}
+
+bool user_may_use_hosted(const struct user *u, struct text name);
 bool user_may_use(const struct user *u, struct text key, bool writes);
 
 /* Store up to `max` prefixes that cover all keys that the user may write. Returns their number. */

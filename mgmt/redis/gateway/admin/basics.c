@@ -37,21 +37,36 @@ void basics_echo(struct request *r)
 	reply_bulk(&r->reply, r->argv[1]);
 }
 
-void basics_select(struct request *r)
+bool basics_find_selected(const struct request *r, uint8_t *ret_db)
 {
-	const struct share *share = &r->connection->share;
 	int64_t db;
 
-	if (!text_integer(r->argv[1], &db)) {
+	if (share_is_partial(&r->connection->share) || !text_integer(r->argv[1], &db) || db < 0 ||
+	    db >= CALL_DATABASES)
+		return false;
+	*ret_db = (uint8_t)db;
+	return true;
+}
+
+bool basics_reply_to_select(struct request *r, uint8_t *ret_db)
+{
+	bool selects = basics_find_selected(r, ret_db);
+	int64_t db;
+
+	if (!text_integer(r->argv[1], &db))
 		reply_error(&r->reply, REPLY_INTEGER);
-	} else if (share_is_partial(share) && db != 0) {
-		reply_error(&r->reply, "ERR SELECT is not allowed in cluster mode");
-	} else if (db < 0 || db >= CALL_DATABASES) {
-		reply_error(&r->reply, REPLY_NO_DB);
-	} else {
-		r->connection->db = share_is_partial(share) ? share->db : (uint8_t)db;
+	else if (selects || db == 0)
 		reply_ok(&r->reply);
-	}
+	else if (share_is_partial(&r->connection->share))
+		reply_error(&r->reply, "ERR SELECT is not allowed in cluster mode");
+	else
+		reply_error(&r->reply, REPLY_NO_DB);
+	return selects;
+}
+
+void basics_select(struct request *r)
+{
+	r->connection->has_selected |= basics_reply_to_select(r, &r->connection->db);
 }
 
 void basics_quit(struct request *r)
@@ -68,7 +83,6 @@ void basics_reset(struct request *r)
 	pubsub_leave(c);
 	acl_log_out(c);
 	buffer_free(&c->label[CONNECTION_NAME]);
-	c->db = c->share.db;
 	c->resp3 = c->replies_off = r->silent = false;
 	reply_status(&r->reply, "RESET");
 }

@@ -11,4 +11,11 @@
 request_function basics_ping, basics_echo, basics_select, basics_quit, basics_reset, basics_wait,
 	basics_ok, basics_not_busy;
 
+/*
+ * Find the database that a SELECT chooses. Both return false if it changes nothing, because it is
+ * invalid or was sent to a cluster port. Neither changes the connection.
+ */
+bool basics_find_selected(const struct request *r, uint8_t *ret_db);
+bool basics_reply_to_select(struct request *r, uint8_t *ret_db);
+
 #endif

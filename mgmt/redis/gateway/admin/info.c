@@ -218,7 +218,10 @@ static void consensus(const struct connection *c, struct buffer *out)
 	       TOTAL(g, count.direct[BACKEND_DIRECT_UNAVAILABLE]));
 }
 
-/* Counting by database would take a full scan. As in Redis, an avg_ttl of 0 means unknown. */
+/*
+ * Counting by database would take a full scan, so a confined user gets no figures. As in Redis, an
+ * avg_ttl of 0 means unknown.
+ */
 static void keyspace(const struct connection *c, struct buffer *out)
 {
 	struct gateway *g = c->gateway;
@@ -226,7 +229,7 @@ static void keyspace(const struct connection *c, struct buffer *out)
 	uint64_t keys = (backend_facts(g->queues.backend, 0).keys + shares - 1) / shares;
 	double expires = (double)keys * backend_ttl_share(g->queues.backend);
 
-	if (keys > 0)
+	if (keys > 0 && c->home == USER_NO_HOME)
 		buffer_printf(out, "db0:keys=%" PRIu64 ",expires=%.0f,avg_ttl=0\r\n", keys,
 			      expires);
 }

@@ -95,6 +95,27 @@ static bool is_of_gateway(const struct gateway *g, struct text service)
 	return false;
 }
 
+/* ---- the key spaces that a client may discover ---- */
+
+/* Return the user as which the client has logged in, or NULL. */
+static const struct user *known_user(const struct connection *c)
+{
+	return c->login.bytes > 0 ? c->user : NULL;
+}
+
+static bool may_find_gateway(const struct connection *c)
+{
+	struct text names = text_of(c->gateway->settings.service_names), name;
+	const struct user *u = known_user(c);
+
+	return take_name(&names, &name) && (!u || u->list[USER_HOSTED].bytes == 0);
+}
+
+static bool may_find_hosted(const struct connection *c, const struct owner_entry *e)
+{
+	return !known_user(c) || user_may_use_hosted(known_user(c), text_of(e->name));
+}
+
 /* ---- commands ---- */
 
 static void describe(struct reply *reply, struct text name, const struct address *a)
@@ -198,24 +219,32 @@ static void refreshed(struct bus_waiter *w, enum outcome outcome)
 	const struct owner_entry *e = owners_find(
 		owners, text_from(service, is_hosted(service) ? strlen(HOSTED_PREFIX) : 0));
 	struct address a;
+	bool is_unknown =
+		!is_hosted(service) && owners->has_catalog && !owners_has(owners, service);
 
-	if (!is_hosted(service) && owners->has_catalog && !owners_has(owners, service)) {
+	if (is_unknown && may_find_gateway(r->connection)) {
 		claims_request(&r->gateway->claims, service, start_lookup(r, l.reply, claimed));
 		return;
 	}
-	if (e)
+	bool is_found = e && may_find_hosted(r->connection, e);
+
+	if (is_found)
 		address_of_owner(r->connection, &e->owner, &a);
-	l.reply(&r->reply, service, e ? &a : NULL);
+	l.reply(&r->reply, service, is_found ? &a : NULL);
 	request_finish(r, outcome);
 }
 
 /* Find the master of the service in argv[2], which is this gateway unless it is hosted. */
 static void look_up(struct request *r, reply_function *reply)
 {
-	if (!is_hosted(r->argv[2]) && is_of_gateway(r->gateway, r->argv[2]))
-		name_gateway(r, reply);
-	else
+	if (is_hosted(r->argv[2]) || !is_of_gateway(r->gateway, r->argv[2])) {
 		owners_refresh(&r->gateway->owners, start_lookup(r, reply, refreshed));
+	} else if (may_find_gateway(r->connection)) {
+		name_gateway(r, reply);
+	} else {
+		reply(&r->reply, r->argv[2], NULL);
+		request_finish(r, OUTCOME_OK);
+	}
 }
 
 static void reply_address(struct reply *reply, struct text name, const struct address *a)
@@ -250,7 +279,9 @@ void sentinel_master(struct request *r)
 
 static void reply_masters(struct request *r)
 {
-	struct text names = text_of(r->gateway->settings.service_names), name;
+	const struct connection *c = r->connection;
+	struct text names = text_of(may_find_gateway(c) ? c->gateway->settings.service_names : "");
+	struct text name;
 	const struct owner_entry *entries = r->gateway->owners.entry;
 	char service[SERVICE_BYTES];
 	struct address a;
@@ -261,15 +292,15 @@ static void reply_masters(struct request *r)
 	for (struct text rest = names; take_name(&rest, &name);)
 		count++;
 	for (uint32_t i = 0; i < HOSTED_MAX; i++)
-		if (entries[i].is_known)
+		if (entries[i].is_known && may_find_hosted(c, &entries[i]))
 			count += 1u + !is_of_gateway(r->gateway, text_of(entries[i].name));
 	reply_array(&r->reply, count);
 	while (take_name(&names, &name))
 		describe(&r->reply, name, &a);
 	for (const struct owner_entry *e = entries; e < entries + HOSTED_MAX; e++) {
-		if (!e->is_known)
+		if (!e->is_known || !may_find_hosted(c, e))
 			continue;
-		address_of_owner(r->connection, &e->owner, &a);
+		address_of_owner(c, &e->owner, &a);
 		describe(&r->reply, service_of(e, service), &a);
 		if (!is_of_gateway(r->gateway, text_of(e->name)))
 			describe(&r->reply, text_of(e->name), &a);
@@ -420,7 +451,8 @@ static void lost(struct roster *roster)
 	LIST_FOREACH (link, &g->connections) {
 		struct connection *c = CONTAINER(link, struct connection, link);
 
-		if (g->drain.stage == DRAIN_NONE && is_listener(c) && address_of(c, &a))
+		if (g->drain.stage == DRAIN_NONE && is_listener(c) && may_find_gateway(c) &&
+		    address_of(c, &a))
 			announce_to(c, &a);
 	}
 }
@@ -434,7 +466,7 @@ static void moved(struct owners *owners, const struct owner_entry *e,
 	LIST_FOREACH (link, &CONTAINER(owners, struct gateway, owners)->connections) {
 		struct connection *c = CONTAINER(link, struct connection, link);
 
-		if (!is_listener(c))
+		if (!is_listener(c) || !may_find_hosted(c, e))
 			continue;
 		address_of_owner(c, old, &from);
 		address_of_owner(c, &e->owner, &to);

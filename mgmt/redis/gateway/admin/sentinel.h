@@ -6,7 +6,8 @@
  *
  * The service "hosted:NAME" is a hosted database, whose master is its owner (owners.h).
  *
- * The replies and events reveal nothing else and therefore need no authentication.
+ * The replies and events reveal nothing else and therefore need no authentication. A client that
+ * has logged in as a confined user discovers only the services that it can use.
  */
 #ifndef CAIRN_MGMT_REDIS_GATEWAY_SENTINEL_H
 #define CAIRN_MGMT_REDIS_GATEWAY_SENTINEL_H

@@ -113,11 +113,12 @@ static void describe(const struct connection *c, struct buffer *out)
 		      " qbuf=%zu qbuf-free=%zu argv-mem=%zu multi-mem=%zu rbs=0 rbp=0 obl=0 oll=0"
 		      " omem=%zu tot-mem=%zu events=r cmd=%s",
 		      (now_ns - c->opened_ns) / NSEC_PER_SEC,
-		      (now_ns - c->received_ns) / NSEC_PER_SEC, flags, c->db - c->share.db,
-		      c->subscribed[PUBSUB_CHANNEL].count, c->subscribed[PUBSUB_PATTERN].count,
-		      c->subscribed[PUBSUB_SHARDED].count, t->is_open ? (int)t->count : -1,
-		      c->in.bytes, c->in.capacity - c->in.bytes, c->in_flight_bytes, t->bytes,
-		      c->out.bytes, c->account.bytes, c->command ? c->command->name : "NULL");
+		      (now_ns - c->received_ns) / NSEC_PER_SEC, flags,
+		      share_is_partial(&c->share) ? 0 : c->db, c->subscribed[PUBSUB_CHANNEL].count,
+		      c->subscribed[PUBSUB_PATTERN].count, c->subscribed[PUBSUB_SHARDED].count,
+		      t->is_open ? (int)t->count : -1, c->in.bytes, c->in.capacity - c->in.bytes,
+		      c->in_flight_bytes, t->bytes, c->out.bytes, c->account.bytes,
+		      c->command ? c->command->name : "NULL");
 	add_field(out, "user", connection_user_name(c));
 	buffer_printf(out, " redir=-1 resp=%d", c->resp3 ? 3 : 2);
 	add_field(out, "lib-name", buffer_text(&c->label[CONNECTION_LIBRARY]));

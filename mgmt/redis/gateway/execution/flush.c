@@ -55,7 +55,7 @@ uint16_t flush_databases(const struct request *r)
 	bool covers_all =
 		text_is(r->argv[0], "flushall") && !share_is_partial(&r->connection->share);
 
-	return covers_all ? UINT16_MAX : (uint16_t)(1u << r->db);
+	return covers_all ? request_user(r)->databases : (uint16_t)(1u << r->db);
 }
 
 static bool covers_same_keys(const struct request *a, const struct request *b)
@@ -76,7 +76,7 @@ void flush_report(const struct request *r, const struct user *user)
 	if (share_is_partial(share))
 		snprintf(command, sizeof(command), ": FLUSHDB of database %u, slots %u-%u", r->db,
 			 share->first, share->end - 1u);
-	else if (flush_databases(r) != UINT16_MAX)
+	else if (flush_databases(r) == 1u << r->db)
 		snprintf(command, sizeof(command), ": FLUSHDB of database %u", r->db);
 	deletion_event_add(&e, "Redis user ");
 	deletion_event_add_bytes(&e, user->name, min_u64(user->entry.name.bytes, 64));
@@ -345,7 +345,7 @@ static void begin_next(struct gateway *g)
 	*f = (struct flush) {
 		.gateway = g,
 		.pass = { .request = r,
-			  .all_databases = flush_databases(r) == UINT16_MAX,
+			  .databases = flush_databases(r),
 			  .versions.seed = g->queues.by_name.seed,
 			  .writers = f->probe.writers },
 		.lease = { .queues = &g->queues, .marker.owner = owner },

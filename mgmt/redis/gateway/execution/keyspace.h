@@ -28,7 +28,7 @@ bool keyspace_parse_scan(struct request *r, struct keyspace_scan *ret);
 /* A scan for a flush. The caller initializes and frees `versions`. */
 struct keyspace_pass {
 	struct request *request;
-	bool all_databases;
+	uint16_t databases; /* a bitmap, which includes the request's */
 	void (*done)(struct keyspace_pass *p, enum outcome outcome);
 	struct version_set versions;
 

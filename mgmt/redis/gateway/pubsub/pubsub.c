@@ -19,7 +19,8 @@ struct topic {
 };
 
 struct subscription {
-	struct table_entry entry; /* in the connection's table; borrows the topic's name */
+	struct table_entry
+		entry; /* in the connection's table; borrows the end of the topic's name */
 	struct list link;
 	struct topic *topic;
 	struct connection *connection;
@@ -30,6 +31,7 @@ struct waiting {
 	struct request *request;
 	request_function *reply; /* PUBSUB: runs once the census is current */
 	size_t receivers;	 /* PUBLISH */
+	struct buffer channel;	 /* PUBLISH, for full_name() */
 };
 
 #define ENTRY_FOREACH(e, table) \
@@ -45,6 +47,52 @@ static struct topic *find(const struct pubsub *p, enum pubsub_kind kind, struct 
 	uint64_t hash;
 
 	return topic_of(table_find(&p->topics[kind], name, &hash));
+}
+
+/* Return the topic for a name that the client has sent. The result may point into buf. */
+static struct text full_name(const struct connection *c, struct text name, struct buffer *buf)
+{
+	if (c->home == USER_NO_HOME)
+		return name;
+	buf->bytes = 0;
+	buffer_printf(buf, LAYOUT_OWN "%u/", c->home);
+	buffer_add(buf, name);
+	return buffer_text(buf);
+}
+
+/* The inverse of full_name(). Returns false if the topic belongs to another database. */
+static bool strip_name(const struct connection *c, struct text *name)
+{
+	struct buffer buf = { 0 };
+	struct text prefix = full_name(c, text_of(""), &buf);
+	bool is_own = text_begins(*name, prefix);
+
+	if (is_own)
+		*name = text_from(*name, prefix.bytes);
+	buffer_free(&buf);
+	return is_own;
+}
+
+static size_t full_bytes(const struct connection *c, struct text name)
+{
+	struct buffer buf = { 0 };
+	size_t bytes = full_name(c, text_of(""), &buf).bytes + name.bytes;
+
+	buffer_free(&buf);
+	return bytes;
+}
+
+/* Returns false with an error reply if the topic would be too long for a pattern. */
+static bool is_valid_name(struct request *r, struct text name)
+{
+	size_t bytes_max = TEXT_PATTERN_BYTES_MAX - full_bytes(r->connection, text_of(""));
+
+	if (!call_is_pattern(&r->reply, name))
+		return false;
+	return name.bytes <= bytes_max ||
+	       reply_error(&r->reply,
+			   "ERR a channel has %zu bytes; the maximum for this user is %zu",
+			   name.bytes, bytes_max);
 }
 
 size_t pubsub_count(const struct connection *c)
@@ -92,14 +140,17 @@ static bool is_keyspace_channel(struct text name)
 	       text_begins(name, text_of("__keyevent")) || text_begins(name, text_of("__key*"));
 }
 
-static void subscribe(struct connection *c, enum pubsub_kind kind, struct text name, bool as_guest)
+/* `name` is the topic's, and ends with the name that the client has `given`. */
+static void subscribe(struct connection *c, enum pubsub_kind kind, struct text given,
+		      struct text name)
 {
 	struct pubsub *p = &c->gateway->pubsub;
+	bool as_guest = !c->user;
 	struct table *topics = as_guest ? &p->guest_topics[kind] : &p->topics[kind];
-	uint64_t hash;
+	uint64_t hash, given_hash;
 
 	c->subscribed[kind].seed = topics->seed;
-	if (table_find(&c->subscribed[kind], name, &hash) ||
+	if (table_find(&c->subscribed[kind], given, &given_hash) ||
 	    !buffer_may_grow(&c->account, cost(name)))
 		return;
 	struct topic *t = topic_of(table_find(topics, name, &hash));
@@ -116,7 +167,11 @@ static void subscribe(struct connection *c, enum pubsub_kind kind, struct text n
 	}
 	struct subscription *s = buffer_alloc(&c->account, cost(name));
 
-	*s = (struct subscription) { .entry = t->entry, .topic = t, .connection = c };
+	*s = (struct subscription) {
+		.entry = { NULL, text_from(t->entry.name, name.bytes - given.bytes), given_hash },
+		.topic = t,
+		.connection = c,
+	};
 	list_init(&s->link);
 	list_add(&t->subscriptions, &s->link);
 	table_add(&c->subscribed[kind], &s->entry);
@@ -127,7 +182,7 @@ static void subscribe(struct connection *c, enum pubsub_kind kind, struct text n
 	list_add(&p->pages[hash % CENSUS_PAGES], &t->page);
 	census_touch(&p->census, hash % CENSUS_PAGES);
 	p->bus.listens = true;
-	if (is_keyspace_channel(name))
+	if (is_keyspace_channel(given))
 		had_keyspace_subscriber = true;
 }
 
@@ -201,21 +256,29 @@ bool pubsub_is_allowed(const struct connection *c)
 
 /* ---- messages ---- */
 
-static struct outbox_message *encode(struct gateway *g, const struct topic *t, struct text channel,
+/* Return the length of the prefix that the subscriber does not see. */
+static size_t hidden_bytes(const struct subscription *s)
+{
+	return s->topic->entry.name.bytes - s->entry.name.bytes;
+}
+
+/* `channel` is the name that the subscriber sees. */
+static struct outbox_message *encode(const struct subscription *s, struct text channel,
 				     struct text message)
 {
 	static const char *const types[PUBSUB_KINDS] = { "message", "pmessage", "smessage" };
+	const struct topic *t = s->topic;
 	bool pattern = t->kind == PUBSUB_PATTERN;
 	struct reply m = { 0 };
 
 	reply_push(&m, pattern ? 4 : 3);
 	reply_string(&m, types[t->kind]);
 	if (pattern)
-		reply_bulk(&m, t->entry.name);
+		reply_bulk(&m, s->entry.name);
 	reply_bulk(&m, channel);
 	reply_bulk(&m, message);
-	struct outbox_message *shared =
-		outbox_message_new(&g->memory, text_from(buffer_text(&m.out), 1));
+	struct outbox_message *shared = outbox_message_new(&s->connection->gateway->memory,
+							   text_from(buffer_text(&m.out), 1));
 
 	buffer_free(&m.out);
 	return shared;
@@ -229,8 +292,8 @@ void pubsub_send(struct connection *c, enum pubsub_kind kind, struct text name, 
 
 	if (!e)
 		return;
-	const struct topic *t = CONTAINER(e, struct subscription, entry)->topic;
-	struct outbox_message *m = encode(c->gateway, t, channel, message);
+	struct outbox_message *m =
+		encode(CONTAINER(e, struct subscription, entry), channel, message);
 
 	connection_push_message(c, m);
 	outbox_message_release(m);
@@ -238,12 +301,19 @@ void pubsub_send(struct connection *c, enum pubsub_kind kind, struct text name, 
 
 static void push(struct gateway *g, const struct topic *t, struct text channel, struct text message)
 {
-	struct outbox_message *shared = encode(g, t, channel, message);
+	struct outbox_message *shared[2] = { NULL }; /* with the full names, and without a prefix */
 
-	LIST_FOREACH (link, &t->subscriptions)
-		connection_push_message(CONTAINER(link, struct subscription, link)->connection,
-					shared);
-	outbox_message_release(shared);
+	LIST_FOREACH (link, &t->subscriptions) {
+		const struct subscription *s = CONTAINER(link, struct subscription, link);
+		struct outbox_message **m = &shared[hidden_bytes(s) > 0];
+
+		if (!*m)
+			*m = encode(s, text_from(channel, hidden_bytes(s)), message);
+		connection_push_message(s->connection, *m);
+	}
+	for (size_t i = 0; i < ARRAY_LEN(shared); i++)
+		if (shared[i])
+			outbox_message_release(shared[i]);
 	/* No connection's account limits messages, and many patterns can multiply one. */
 	if (g->memory.bytes > g->memory.limit + g->memory.limit / 2)
 		gateway_evict(g);
@@ -272,12 +342,9 @@ static size_t subscribers(const struct pubsub *p, enum pubsub_kind kind, struct 
 	return (t ? t->count : 0) + census_count(&p->census, (uint8_t)kind, channel);
 }
 
-size_t pubsub_receivers(const struct request *publish)
+static size_t receivers(const struct pubsub *p, struct text channel, bool is_sharded)
 {
-	const struct pubsub *p = &publish->gateway->pubsub;
-	struct text channel = publish->argv[1];
-
-	if (publish->command->flags & COMMAND_SHARDED)
+	if (is_sharded)
 		return subscribers(p, PUBSUB_SHARDED, channel);
 	size_t count = subscribers(p, PUBSUB_CHANNEL, channel);
 
@@ -287,6 +354,17 @@ size_t pubsub_receivers(const struct request *publish)
 	ENTRY_FOREACH (e, &p->census.remote[PUBSUB_PATTERN])
 		if (text_matches(e->name, channel))
 			count += census_count(&p->census, PUBSUB_PATTERN, e->name);
+	return count;
+}
+
+size_t pubsub_receivers(const struct request *publish)
+{
+	struct buffer buf = { 0 };
+	size_t count = receivers(&publish->gateway->pubsub,
+				 full_name(publish->connection, publish->argv[1], &buf),
+				 publish->command->flags & COMMAND_SHARDED);
+
+	buffer_free(&buf);
 	return count;
 }
 
@@ -344,7 +422,9 @@ static struct bus_waiter *waiting_new(struct request *r,
 {
 	struct waiting *w = buffer_alloc(&r->connection->account, sizeof(*w));
 
-	*w = (struct waiting) { .waiter.done = done, .request = r };
+	*w = (struct waiting) { .waiter.done = done,
+				.request = r,
+				.channel.account = &r->connection->account };
 	return &w->waiter;
 }
 
@@ -353,6 +433,7 @@ static struct request *waiting_end(struct bus_waiter *waiter)
 	struct waiting *w = CONTAINER(waiter, struct waiting, waiter);
 	struct request *r = w->request;
 
+	buffer_free(&w->channel);
 	buffer_release(&r->connection->account, w, sizeof(*w));
 	return r;
 }
@@ -399,13 +480,13 @@ static void count_and_send(struct bus_waiter *waiter, enum outcome outcome)
 
 bool pubsub_is_valid_message(struct request *r)
 {
-	size_t bytes = r->argv[1].bytes + r->argv[2].bytes;
+	size_t bytes = full_bytes(r->connection, r->argv[1]) + r->argv[2].bytes;
 
 	if (bytes > BUS_BYTES_MAX)
 		return reply_error(&r->reply,
 				   "ERR channel and message have %zu bytes; the maximum is %u",
 				   bytes, BUS_BYTES_MAX);
-	return call_is_pattern(&r->reply, r->argv[1]);
+	return is_valid_name(r, r->argv[1]);
 }
 
 void pubsub_publish(struct request *r)
@@ -416,7 +497,8 @@ void pubsub_publish(struct request *r)
 	}
 	struct bus_waiter *w = waiting_new(r, count_and_send);
 
-	w->channel = r->argv[1];
+	w->channel = full_name(r->connection, r->argv[1],
+			       &CONTAINER(w, struct waiting, waiter)->channel);
 	w->message = r->argv[2];
 	w->is_sharded = r->command->flags & COMMAND_SHARDED;
 	census_refresh(&r->gateway->pubsub.census, w);
@@ -448,15 +530,18 @@ static void confirm_when_counted(struct request *r)
 static void caught_up(struct bus_waiter *w, enum outcome outcome)
 {
 	struct request *r = waiting_end(w);
+	struct buffer buf = { 0 };
 
 	for (uint32_t i = 1; i < r->argc && outcome == OUTCOME_OK; i++) {
 		/* The ACL may have changed meanwhile. That change has checked the older names. */
 		if (may_subscribe(r->connection, kind_of(r), r->argv[i]))
-			subscribe(r->connection, kind_of(r), r->argv[i], false);
+			subscribe(r->connection, kind_of(r), r->argv[i],
+				  full_name(r->connection, r->argv[i], &buf));
 		else
 			connection_kill(r->connection);
 		confirm(r, r->argv[i], confirmed_count(r));
 	}
+	buffer_free(&buf);
 	sentinel_subscribed(r->connection);
 	/* Consecutive SUBSCRIBE commands share one write of the census. */
 	const struct request *next = r->connection->next;
@@ -470,7 +555,7 @@ static void caught_up(struct bus_waiter *w, enum outcome outcome)
 void pubsub_subscribe(struct request *r)
 {
 	for (uint32_t i = 1; i < r->argc; i++) {
-		if (call_is_pattern(&r->reply, r->argv[i]))
+		if (is_valid_name(r, r->argv[i]))
 			continue;
 		request_finish(r, OUTCOME_OK);
 		return;
@@ -480,7 +565,7 @@ void pubsub_subscribe(struct request *r)
 		return;
 	}
 	for (uint32_t i = 1; i < r->argc; i++) {
-		subscribe(r->connection, kind_of(r), r->argv[i], true);
+		subscribe(r->connection, kind_of(r), r->argv[i], r->argv[i]);
 		confirm(r, r->argv[i], confirmed_count(r));
 	}
 	sentinel_subscribed(r->connection);
@@ -578,6 +663,8 @@ static size_t port_subscribers(const struct request *r, struct text name, const 
 /* Add a channel to `names` if it matches and the user may see it. Patterns are only counted. */
 static bool list_topic(const struct request *r, struct text name, struct reply *names)
 {
+	if (!strip_name(r->connection, &name))
+		return false;
 	if (!names)
 		return true;
 	if ((r->argc > 2 && !text_matches(r->argv[2], name)) || !r->connection->user ||
@@ -626,16 +713,19 @@ static void reply_channels(struct request *r)
 
 static void reply_numsub(struct request *r)
 {
+	struct buffer buf = { 0 };
+
 	reply_array(&r->reply, 2 * (r->argc - 2));
 	for (uint32_t i = 2; i < r->argc; i++) {
-		size_t count =
-			share_is_partial(&r->connection->share)
-				? port_subscribers(r, r->argv[i], NULL)
-				: subscribers(&r->gateway->pubsub, reported_kind(r), r->argv[i]);
+		struct text name = full_name(r->connection, r->argv[i], &buf);
+		size_t count = share_is_partial(&r->connection->share)
+				       ? port_subscribers(r, name, NULL)
+				       : subscribers(&r->gateway->pubsub, reported_kind(r), name);
 
 		reply_bulk(&r->reply, r->argv[i]);
 		reply_integer(&r->reply, (int64_t)count);
 	}
+	buffer_free(&buf);
 }
 
 static void reply_numpat(struct request *r)

@@ -1,5 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* pubsub.h: PUBLISH, SUBSCRIBE and this gateway's subscriptions. store/bus.h carries messages. */
+/*
+ * pubsub.h: PUBLISH, SUBSCRIBE and this gateway's subscriptions. store/bus.h carries messages.
+ *
+ * The channels and patterns of a connection whose user has a home (acl/user.h) get the prefix
+ * ".redis/HOME/", which that client never sees. Other users can use the full names.
+ */
 #ifndef CAIRN_MGMT_REDIS_GATEWAY_PUBSUB_H
 #define CAIRN_MGMT_REDIS_GATEWAY_PUBSUB_H
 
