@@ -212,6 +212,7 @@ unit_tests = [
   {'name': 'worker_ring', 'deps': worker_deps, 'rigs': ['worker', 'worker_client']},
   {'name': 'worker_loop', 'deps': [worker_deps, client_core_dep], 'rigs': ['worker']},
   {'name': 'worker_reserve', 'deps': worker_deps, 'rigs': ['worker', 'worker_client']},
+  {'name': 'worker_bulk', 'deps': [worker_deps, client_core_dep], 'rigs': ['worker', 'worker_client']},
   {'name': 'worker_txn', 'deps': [worker_deps, client_core_dep], 'rigs': ['worker', 'worker_client']},
   {'name': 'replicated_log', 'sample': true, 'deps': [worker_deps, client_core_dep],
     'rigs': ['log', 'worker'], 'sources': files('../mgmt/kv/log/log_segments.c')},

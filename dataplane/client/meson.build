@@ -5,7 +5,8 @@ client_core_sources = files('core/identity_reset.c', 'core/body.c', 'core/bundle
   'core/push.c', 'core/merge.c', 'core/retry.c', 'core/route.c', 'core/secure.c', 'core/submit.c', 'core/watch/watch.c', 'core/watch/watch_cut.c', 'core/watch/watch_expiry.c', 'core/watch/watch_keys.c', 'core/watch/watch_lane.c', 'core/wheel.c',
   'core/txn/txn.c', 'core/txn/txn_check.c', 'core/txn/locks/txn_consult.c', 'core/txn/txn_commit.c', 'core/txn/locks/txn_combine.c', 'core/txn/locks/txn_lock.c', 'core/txn/txn_many.c', 'core/txn/txn_program.c', 'core/txn/txn_read.c', 'core/txn/locks/txn_record.c', 'core/txn/locks/txn_resolve.c', 'core/txn/txn_sequenced.c')
 client_core_sources += files('core/marks.c', 'core/pacing.c')
-client_core_sources += files('core/client_range.c', 'core/paths.c', 'core/txn/txn_attempt.c', 'core/txn/txn_charge.c', 'core/txn/txn_route.c')
+client_core_sources += files('core/client_range.c', 'core/paths.c', 'core/txn/txn_attempt.c', 'core/txn/txn_charge.c', 'core/txn/txn_route.c',
+  'core/txn/locks/txn_lists.c')
 subdir('core/log')
 client_core_sources += files('core/lease/lease.c', 'core/lease/lease_check.c', 'core/lease/lease_expirer.c',
   'core/lease/lease_group.c', 'core/lease/lease_list.c', 'core/lease/lease_lock.c', 'core/lease/lease_observer.c',

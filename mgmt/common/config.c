@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* config.c: text to values. Limits and rules between keys are in config_check.c. */
 #include "mgmt/common/config_keys.h"
+#include "mgmt/common/config_removed.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -483,7 +484,7 @@ static int take_key(struct parse *s, const struct toml_item *item)
 		s->c->origin[i] = item->value.pos;
 		return set_value(s, &config_keys[i], item);
 	}
-	return unknown_key(s, item);
+	return config_removed_find(s->section, item->name) ? 0 : unknown_key(s, item);
 }
 
 void config_defaults(struct config *c)

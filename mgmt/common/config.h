@@ -40,13 +40,6 @@ enum config_timers { CONFIG_TIMERS_DEDICATED, CONFIG_TIMERS_SHARED, CONFIG_TIMER
 enum config_bond { CONFIG_BOND_ACTIVE_BACKUP = 0, CONFIG_BOND_LACP = 1 };
 enum config_steering { CONFIG_STEERING_AUTO = 0, CONFIG_STEERING_RSS = 1 };
 
-enum config_pipeline {
-	CONFIG_PIPELINE_BY_KEY = 0,
-	CONFIG_PIPELINE_STRICT = 1,
-	CONFIG_PIPELINE_ORDERED = 2
-};
-enum config_exec { CONFIG_EXEC_IN_ORDER = 0, CONFIG_EXEC_ONE_KEY = 1, CONFIG_EXEC_ATOMIC = 2 };
-
 struct config_cores {
 	uint32_t count; /* 0: no pinning */
 	uint16_t core[CONFIG_CORES_MAX];
@@ -131,9 +124,7 @@ struct config {
 	char redis_tls_cert[CONFIG_PATH_BYTES], redis_tls_key[CONFIG_PATH_BYTES];
 	char redis_tls_ca[CONFIG_PATH_BYTES], redis_socket[CONFIG_PATH_BYTES];
 	uint64_t redis_socket_mode;
-	uint64_t redis_open;	 /* 0 or 1 */
-	uint64_t redis_exec;	 /* enum config_exec */
-	uint64_t redis_pipeline; /* enum config_pipeline */
+	uint64_t redis_open; /* 0 or 1 */
 	uint64_t redis_threads, redis_timeout_ms, redis_connections_max, redis_commands_max;
 	uint64_t redis_script_ms;
 	uint64_t redis_query_bytes, redis_output_bytes, redis_memory_bytes;

@@ -7,6 +7,7 @@
 
 #include "mgmt/common/config_keys.h"
 #include "mgmt/common/config_reads.h"
+#include "mgmt/common/config_removed.h"
 #include "mgmt/common/config_timers.h"
 #include "mgmt/os/quote.h"
 
@@ -49,8 +50,23 @@ static bool find_peer_setting(const char *name, struct setting *ret)
 	return ret->name || name[6] == '\0';
 }
 
-static int find_setting(const char *name, struct setting *ret, struct problem *p)
+static const struct config_removed *find_removed(const char *name)
 {
+	const struct config_removed *r;
+	char text[256];
+
+	for (size_t i = 0; (r = config_removed_at(i)); i++) {
+		snprintf(text, sizeof(text), "%s.%s", r->section, r->name);
+		if (strcmp(text, name) == 0)
+			break;
+	}
+	return r;
+}
+
+/* A setting that no longer exists can still be unset. */
+static int find_setting(const char *name, bool unsets, struct setting *ret, struct problem *p)
+{
+	const struct config_removed *removed = find_removed(name);
 	const char *dot = strchr(name, '.');
 	struct problem hint = { 0 };
 	char text[256];
@@ -66,7 +82,13 @@ static int find_setting(const char *name, struct setting *ret, struct problem *p
 	}
 	if (find_peer_setting(name, ret))
 		return 0;
+	if (removed && unsets) {
+		*ret = (struct setting) { removed->section, removed->name, -1, CONFIG_TEXT };
+		return 0;
+	}
 	problem_set(p, PROBLEM_CONFIG_UNKNOWN_KEY, "unknown setting \"%.100s\"", name);
+	if (removed)
+		return problem_cure(p, "omit it, because %s", removed->instead);
 	if (!dot || strncmp(name, "peer.", 5) == 0)
 		return problem_cure(p,
 				    "write SECTION.SETTING, such as memory.keys_max, or peer.ID "
@@ -242,7 +264,7 @@ int config_edit(char **text, const char *file, const char *name, const char *val
 	struct location l = { 0 };
 	struct setting s = { 0 };
 
-	if (find_setting(name, &s, p) < 0 || locate(*text, file, &s, &l, p) < 0)
+	if (find_setting(name, !value, &s, p) < 0 || locate(*text, file, &s, &l, p) < 0)
 		return -EINVAL;
 	if (!value && !s.name)
 		return splice(text, l.table_start, l.table_end, "", p);

@@ -272,18 +272,6 @@ const struct config_key config_keys[] = {
 	  .help = "If false, the gateway listens on a non-loopback address only once a user has\n"
 		  "a password, and clients on that address must authenticate. If true, the\n"
 		  "gateway treats every address like 127.0.0.1." },
-	{ "redis", "exec", CONFIG_CHOICE, AT(redis_exec), .value = "\"in-order\"",
-	  .choices = "in-order one-key atomic",
-	  .help = "Handling of multi-key commands such as EXEC, MSET and RENAME. If one cannot\n"
-		  "run as a single transaction, \"in-order\" divides it into atomic chunks and\n"
-		  "\"atomic\" rejects it. \"one-key\" rejects every multi-key EXEC and every\n"
-		  "multi-key write except DEL and UNLINK." },
-	{ "redis", "pipeline", CONFIG_CHOICE, AT(redis_pipeline), .value = "\"ordered\"",
-	  .choices = "by-key strict ordered",
-	  .help = "Ordering of pipelined commands. \"ordered\" makes a connection's writes "
-		  "visible\n"
-		  "in the order sent. \"by-key\" is faster, but orders only the commands on each\n"
-		  "key. \"strict\" runs one command at a time, which also orders reads." },
 	{ "redis", "timeout_ms", CONFIG_NUMBER, AT(redis_timeout_ms), .min = 100, .max = 60000,
 	  .value = "900",
 	  .help = "How long the gateway waits for the cluster before returning an error. Keep\n"

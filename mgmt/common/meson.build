@@ -2,7 +2,8 @@
 mgmt_sources += custom_target(output: 'problem_table.c', depend_files: 'errors.ini', capture: true,
   command: [find_program('errors.py'), '--source'])
 mgmt_sources += files('announce.c', 'config.c', 'config_check.c', 'config_edit.c',
-  'config_endpoint.c', 'config_keys.c', 'config_ports.c', 'config_reads.c', 'config_show.c',
+  'config_endpoint.c', 'config_keys.c', 'config_ports.c', 'config_reads.c', 'config_removed.c',
+  'config_show.c',
   'config_timers.c',
   'liveness.c', 'lock.c', 'log.c', 'logged_view.c', 'machine.c', 'options.c', 'place.c',
   'problem.c', 'pulse_file.c', 'quarantine.c', 'size.c', 'store_share.c', 'streams.c',

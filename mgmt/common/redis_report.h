@@ -13,8 +13,6 @@
 #define REDIS_REPORT_MAGIC     0x315344524e524143ull
 #define REDIS_REPORT_LOOPS_MAX 64u
 #define REDIS_REPORT_BYTES     504u
-#define REDIS_REPORT_RECENT_MINUTES \
-	10u /* split_recently is 1 for this long after a divided command */
 
 #define REDIS_REPORT_AT_MAXMEMORY 1u
 #define REDIS_REPORT_AT_MARGIN	  2u
@@ -24,9 +22,9 @@
 #define REDIS_REPORT_SUMS(X) \
 	X(connections) X(connections_max) X(accepted) X(rejected) X(evicted) X(memory_bytes) \
 	X(commands_ok) X(commands_failed) X(commands_refused) X(unknown) X(hits) X(misses) \
-	X(wrong_passwords) X(bytes_in) X(bytes_out) X(split) X(chunks) X(open_users) \
+	X(wrong_passwords) X(bytes_in) X(bytes_out) X(unused_1) X(unused_2) X(open_users) \
 	X(direct_reads) X(direct_changing) X(direct_unsupported) X(direct_unavailable) \
-	X(split_recently)
+	X(unused_3)
 /* clang-format on */
 
 /* The two processes may run different releases, so add fields only at the end. */

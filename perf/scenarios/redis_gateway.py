@@ -2,10 +2,10 @@
 # SPDX-License-Identifier: Apache-2.0
 """Measure what durability, ordering and atomicity cost in the Redis gateway.
 
-A three-node lab with four shards has one gateway with pipeline = "ordered" and one with "by-key".
-Redis has two replicas and appendfsync always. Each of its pipelines of writes ends with a WAIT, for
-both replicas if the engine is Hermes and for one if it is Raft, so both systems write to equally
-many disks. The load uses 10,000 random keys with 64-byte values and checks every reply.
+Cairn is a three-node lab with four shards. Redis has two replicas and appendfsync always. Each of
+its pipelines of writes ends with a WAIT, for both replicas if the engine is Hermes and for one if
+it is Raft, so both systems write to equally many disks. The load uses 10,000 random keys with
+64-byte values and checks every reply.
 
 The systems take short turns in rotating order. Rates are medians in keys per second. Ratios are the
 median and range of the ratios within each round.
@@ -17,13 +17,11 @@ With --contention, each load instead runs at three gateways concurrently, with t
 The result is the total rate, the slowest gateway's share of it and the highest p99 latency.
 """
 import argparse
-import functools
-import statistics
 from concurrent.futures import ThreadPoolExecutor
 from typing import NamedTuple
 
 from benchlib import command
-from benchlib.rounds import compare, interleave, ratios, spread
+from benchlib.rounds import compare, spread
 from benchlib.servers import DISKS, Lab, Redis, Server, kv_load
 from benchlib.workspace import Outcome, Workspace, outcome, run
 
@@ -33,15 +31,14 @@ class Load(NamedTuple):
     request: str
     connections: int
     depth: int = 1
-    with_by_key: bool = False
     keys: int = 10_000
     value_bytes: int = 64
 
 
 LOADS = {
     "set": Load("SET, 64 connections", "put", 64),
-    "pipeline": Load("SET, 16 connections, pipelines of 16", "put", 16, 16, True),
-    "bulk": Load("SET, 1 connection, pipelines of 64", "put", 1, 64, True),
+    "pipeline": Load("SET, 16 connections, pipelines of 16", "put", 16, 16),
+    "bulk": Load("SET, 1 connection, pipelines of 64", "put", 1, 64),
     "multi": Load("MULTI with 16 SETs, 16 connections", "multi put", 16, 16),
     "get": Load("GET, 16 connections, pipelines of 16", "get", 16, 16),
     "mget": Load("MGET of 16 keys, 16 connections", "mget", 16, 16),
@@ -67,17 +64,10 @@ CONTENDED_LOADS = {
 
 def measure(lab: Lab, redis: Redis, load: Load, args: argparse.Namespace) -> None:
     shape = load.request, load.connections, load.depth, args.secs / 4, args.secs
-    commands = {"ordered": kv_load(lab.work, "gateway", lab.gateways[0], *shape),
-                "by-key": kv_load(lab.work, "gateway", lab.gateways[1], *shape),
-                "Redis": redis.kv_load(*shape, DISKS[args.engine])}
-    if not load.with_by_key:
-        del commands["by-key"]
-    rates = interleave([functools.partial(lab.work.rate, c) for c in commands.values()],
-                       args.rounds)
-    print(load.title)
-    for name, found in zip(commands, rates):
-        ratio = "" if name == "ordered" else f", ordered / {name} {spread(ratios(rates[0], found))}"
-        print(f"    {name} {statistics.median(found):,.0f}/s{ratio}", flush=True)
+    ours = kv_load(lab.work, "gateway", lab.gateways[0], *shape)
+    theirs = redis.kv_load(*shape, DISKS[args.engine])
+    compare(f"{load.title}: gateway and Redis", lambda: lab.work.rate(ours),
+            lambda: lab.work.rate(theirs), args.rounds)
 
 
 def measure_cpu(lab: Lab, redis: Redis, load: Load, args: argparse.Namespace) -> None:
@@ -138,8 +128,6 @@ def main() -> None:
             for name in args.only or loads:
                 contend(lab, loads[name], args.rounds, args.secs)
             return
-        lab.reconfigure(lambda node, text: text if node != 1 else
-                        text.replace("[redis]", '[redis]\npipeline = "by-key"'))
         lab.await_gateways()
         with Redis(work, durable=True) as redis:
             for name in args.only or loads:

@@ -1,11 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * The records of a committed transaction, as a resolver reads them. The input is a u16 length, the
- * record of values and the main record. Accepted records must encode back to the same bytes.
+ * record of values and the main record. If that has lists, they follow its header. Other accepted
+ * records must encode back to the same bytes.
  */
 #include <stdlib.h>
 
 #include "dataplane/client/core/txn/txn_priv.h"
+#include "replication/core/txn/record.h"
 #include "tests/fuzz/fuzz.h"
 
 static void copy(struct txn_buffer *buffer, const uint8_t *data, size_t bytes)
@@ -43,12 +45,17 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes)
 	values = min_u64(load_u16(data), bytes - 2);
 	copy(&j.record[LOCK_RECORD_VALUES], data + 2, values);
 	copy(&j.record[LOCK_RECORD_MAIN], data + 2 + values, bytes - 2 - values);
-	j.split = txn_record_split(&j.record[LOCK_RECORD_MAIN]);
+	txn_record_count(&j);
+	if (j.list_count != 0)
+		copy(&j.lists, j.record[LOCK_RECORD_MAIN].data + TXN_RECORD_HEAD_BYTES,
+		     j.record[LOCK_RECORD_MAIN].bytes - TXN_RECORD_HEAD_BYTES);
 	if (txn_record_decode(&j) == STATUS_OK) {
 		fuzz_accepted++;
-		encode_again(&j);
+		if (j.list_count == 0)
+			encode_again(&j);
 	}
 	free(j.items);
+	free(j.lists.data);
 	free(j.record[LOCK_RECORD_MAIN].data);
 	free(j.record[LOCK_RECORD_VALUES].data);
 	return 0;

@@ -97,7 +97,7 @@ static void check_result(struct client *c, const struct op *op)
 		run_violation("G-WATCH: abort without a WATCH: %s", op_describe(op));
 	if (op->result == OP_OK && op->watch && op->watch->result != OP_OK)
 		run_violation("G-WATCH: commit after a failed WATCH: %s", op_describe(op));
-	if (plan.by_key || !op_may_write(op))
+	if (!op_may_write(op))
 		return;
 	if (op->result == OP_OK && op->pipeline == c->failed_pipeline)
 		run_violation("G-PIPELINE: write after a failed write: %s", op_describe(op));

@@ -96,8 +96,7 @@ static void open_process(uint8_t index)
 						  .commands_max = 1024,
 						  .query_bytes = 2u << 20,
 						  .output_bytes = 4u << 20,
-						  .memory_bytes = 64u << 20,
-						  .by_key = plan.by_key };
+						  .memory_bytes = 64u << 20 };
 	must(cluster_open(&p->backend, &p->config, 0, &p->gateway.alarms, &problem) == 0);
 	p->backend.store.mapping = &p->mapping;
 	for (enum cluster_handle h = 0; h < CLUSTER_HANDLES; h++)
@@ -153,9 +152,6 @@ static void iterate(struct process *p)
 	gateway_run(g);
 	cluster_send(&p->backend, has_events);
 	gateway_evict(g);
-	if (g->count.split > 0)
-		run_violation("G-ATOMIC: gateway %u divided a command",
-			      (unsigned)p->config.node_id);
 }
 
 void gateways_step(void)
@@ -184,8 +180,9 @@ static const char *leftover(const struct process *p)
 		return "a gateway keeps memory for its clients";
 	if (g->queues.active != 0 || g->queues.large_bytes != 0)
 		return "a gateway's queues keep capacity";
-	if (e->gates.count != 0 || e->small.load != 0 || e->large.load != 0)
-		return "a gateway's executor keeps a gate or capacity";
+	for (uint32_t i = 0; i < EXECUTOR_LANES; i++)
+		if (e->gates.count != 0 || e->lane[i].load != 0)
+			return "a gateway's executor keeps a gate or capacity";
 	if (!list_is_empty(&g->convoys) || !list_is_empty(&g->throttle.waiting))
 		return "a gateway keeps a waiting script";
 	for (enum cluster_handle h = 0; h < CLUSTER_HANDLES; h++)

@@ -47,25 +47,6 @@ static OPS bit(const struct op *op)
 
 /* ---- constraints ---- */
 
-static bool is_read(const struct op *op)
-{
-	return op->kind == OP_PLAIN && !op_may_write(op);
-}
-
-static bool is_by_key(const struct op *op)
-{
-	return plan.by_key && op->kind == OP_PLAIN && op->step[0].script_steps == 0 &&
-	       __builtin_popcount(op_keys(op)) == 1;
-}
-
-/* Return true if a's connection orders it before b, which was sent later. */
-static bool is_ordered(const struct op *a, const struct op *b)
-{
-	bool may_overlap = (is_read(a) && is_read(b)) || (is_by_key(a) && is_by_key(b));
-
-	return a->connection == b->connection && (!may_overlap || (op_keys(a) & op_keys(b)) != 0);
-}
-
 /* After a fault, an EXEC may abort although its keys are unchanged. */
 static void classify(const struct op *op)
 {
@@ -105,9 +86,9 @@ static void prepare(const struct history *h)
 	qsort(search.by_end, h->count, 1, compare_ends);
 	for (const struct op *b = h->op; b < h->op + h->count; b++) {
 		for (const struct op *a = h->op; a < b; a++) {
-			if (a->ended_ns <= b->began_ns || is_ordered(a, b))
+			if (a->ended_ns <= b->began_ns || a->connection == b->connection)
 				search.before[b->index] |= bit(a) & search.required;
-			if (a->pipeline == b->pipeline && !plan.by_key)
+			if (a->pipeline == b->pipeline)
 				search.after[a->index] |= bit(b) & search.optional;
 		}
 	}

@@ -77,7 +77,6 @@ static void make_plan(uint64_t seed)
 	plan.workers = (uint8_t)rng_range(&rng, 1, 2);
 	plan.gateways = (uint8_t)rng_range(&rng, 1, RUN_NODES);
 	plan.clients = (uint8_t)rng_range(&rng, 2, RUN_CLIENTS_MAX);
-	plan.by_key = rng_below(&rng, 8) == 0;
 	plan.direct_reads = rng_below(&rng, 4) != 0;
 	plan.keys = (uint8_t)rng_range(&rng, 2, OP_KEYS_MAX);
 	plan.key_bytes = (uint32_t)RNG_PICK(&rng, 0, 0, 0, 0, 0, 0, 490, 600);
@@ -95,13 +94,13 @@ static void make_plan(uint64_t seed)
 static void trace_plan(void)
 {
 	run_trace(
-		"seed %llu: engine=%s workers=%u gateways=%u clients=%u timeout_ms=%u by_key=%d "
+		"seed %llu: engine=%s workers=%u gateways=%u clients=%u timeout_ms=%u "
 		"direct_reads=%d key_bytes=%u delay_ns=%llu loss_ppm=%u slow_scripts=%d calm=%d "
 		"virtual=%d",
 		(unsigned long long)plan.seed, plan.raft ? "raft" : "hermes", plan.workers,
-		plan.gateways, plan.clients, plan.timeout_ms, plan.by_key, plan.direct_reads,
-		plan.key_bytes, (unsigned long long)plan.delay_ns, plan.loss_ppm, plan.slow_scripts,
-		plan.is_calm, plan.is_virtual);
+		plan.gateways, plan.clients, plan.timeout_ms, plan.direct_reads, plan.key_bytes,
+		(unsigned long long)plan.delay_ns, plan.loss_ppm, plan.slow_scripts, plan.is_calm,
+		plan.is_virtual);
 }
 
 static void step(void)

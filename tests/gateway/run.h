@@ -22,7 +22,7 @@ struct plan {
 	bool raft;
 	uint8_t workers, gateways, clients;
 	uint32_t timeout_ms;
-	bool by_key, direct_reads;
+	bool direct_reads;
 	bool is_virtual; /* the machines can be paused, so the nodes confirm their reads */
 
 	uint8_t keys;

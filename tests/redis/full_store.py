@@ -15,14 +15,10 @@ def test(build, _):
                          (("--wal-bytes", "16MiB"), 800):
         with Lab(build) as lab:
             lab.up_patient(*options)
-            # Transactions would leave tombstones, whose collection frees space during the test.
-            lab.configure([0], pipeline='"by-key"')
             with Client(lab.redis(0)) as c:
                 c.says(4, "hset", "hash", 0, "x", 1, "x", 2, "x", "large", bytes(30000))
-                for start in range(0, 100000, 50):
-                    replies = c.many([("set", start + i, bytes(size)) for i in range(50)])
-                    if any(reply != "OK" for reply in replies):
-                        break
+                # Transactions would leave tombstones, whose collection frees space during the test.
+                next(i for i in range(100000) if c("set", i, bytes(size)) != "OK")
             for node in range(3):
                 with Client(lab.redis(node)) as c:
                     labs.until(lambda: c("set", "new", 1).startswith("OOM"), 30, "a full cluster")

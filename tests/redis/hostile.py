@@ -20,7 +20,7 @@ SILENT = 10000
 def malformed(where):
     for query, said in [(b"*1\r\n$-5\r\n", "invalid bulk length"),
                         (b"*1\r\n$99999999999\r\n", "invalid bulk length"),
-                        (b"*2\r\n$3\r\nget\r\n$17000000\r\n", "invalid bulk length"),
+                        (b"*2\r\n$3\r\nget\r\n$17000000\r\n", "at most 16777216 bytes"),
                         (b"*99999999\r\n", "invalid multibulk length"),
                         (b"*1\r\n$2\r\nping\r\n", "bulk is longer"),
                         (b"get 'k\r\n", "unbalanced quotes"), (b"x" * 65536, "too big inline")]:

@@ -11,6 +11,7 @@ if not meson.is_cross_build() and get_option('b_sanitize') == 'none'
     'histories': [600, true],
     'direct': [600, true],
     'transfers': [900, true],
+    'large_transactions': [900, true],
     'pubsub': [1200, true],
     'failover': [600, true],
     'beside_cluster': [600, false],

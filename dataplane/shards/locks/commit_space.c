@@ -15,6 +15,8 @@
 #define NEUTRAL_MEMORY_SHARE 8u	 /* of the memory reserve */
 #define NEUTRAL_LOG_SHARE    50u /* of the log */
 
+#define DELETES_FACTOR 3u /* those that only delete may borrow this many times as much */
+
 #define SLOT_WAIT_NS 500000000ull /* less than the default timeouts of clients */
 
 static uint64_t own_headroom(const struct shards *s)
@@ -64,7 +66,8 @@ static bool waits_for_itself(const struct shards *s, const struct wire_message *
 /*
  * Every node may be admitting as much as this one, and a record needs space again for its writes.
  * One more copy leaves space for the main record after a record of values. A plain value, for
- * which `record` is NULL, needs space only at this worker.
+ * which `record` is NULL, needs space only at this worker. Deletes need no space, so their records
+ * must only fit themselves.
  */
 static enum status admit(struct shards *s, uint32_t bytes, const struct wire_message *record,
 			 uint64_t reserve)
@@ -85,6 +88,11 @@ static enum status admit(struct shards *s, uint32_t bytes, const struct wire_mes
 		incoming += c->space[w].incoming_bytes;
 	}
 	headroom += reserve;
+	if (is_record && reserve_only_deletes(record)) {
+		copies = log_coordinators(s->log);
+		if (log_with_overhead(copies * incoming) + log_record_bytes(s->log) / 2 <= headroom)
+			return STATUS_OK;
+	}
 	if (log_promised_bytes(s->log) + log_with_overhead(copies * incoming + bytes) <= headroom)
 		return STATUS_OK;
 	if (log_with_overhead(copies * bytes + bytes) > headroom + log_record_bytes(s->log) ||
@@ -107,12 +115,16 @@ enum status commit_space_admit_record(struct shards *s, const struct wire_messag
 {
 	uint64_t reserve = 0;
 
+	/* T-LISTS: the resolver of an older node would drop a record that it cannot decode. */
+	if (lock_is_list(m->key, m->key_bytes) &&
+	    !release_supports(replica_view(s->base->own[0])->version, FEATURE_TXN_LISTS))
+		return STATUS_OLD_RELEASE;
 	if (reserve_is_cleanup(m))
 		return STATUS_OK;
 	if (reserve_is_neutral(m))
 		reserve = min_u64(s->low_blob / NEUTRAL_MEMORY_SHARE,
 				  log_quota_size(s->log) / NEUTRAL_LOG_SHARE);
-	return admit(s, bytes, m, reserve);
+	return admit(s, bytes, m, reserve_only_deletes(m) ? DELETES_FACTOR * reserve : reserve);
 }
 
 /*

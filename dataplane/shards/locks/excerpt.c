@@ -63,6 +63,8 @@ static void sign(const struct shards *s, uint64_t id, struct get_many_key key,
 {
 	uint8_t text[20 + KEY_BYTES_MAX];
 
+	if (!s->base->guard || !s->base->guard->keys) /* every client may read the whole record */
+		return;
 	store_u64(text, id);
 	store_u32(text + 8, t->start);
 	store_u32(text + 12, t->end);
@@ -98,6 +100,57 @@ static void find_item(const struct source *main, struct get_many_key key, uint8_
 	*t = (struct excerpt_ticket) { 0 };
 }
 
+/* Returns the order of the list's entry relative to the key. An invalid entry is higher. */
+static int compare_entry(const struct source *list, uint32_t index, struct get_many_key key,
+			 uint8_t entry[TXN_LIST_ENTRY_BYTES])
+{
+	uint8_t name[KEY_BYTES_MAX];
+	uint32_t bytes;
+	int order;
+
+	if (!copy(list, txn_list_entry_at(index), entry, TXN_LIST_ENTRY_BYTES))
+		return 1;
+	bytes = load_u16(entry + 2);
+	if (bytes > sizeof(name) || !copy(list, load_u32(entry + TXN_LIST_KEY_AT), name, bytes))
+		return 1;
+	order = memcmp(name, key.data, min_u32(bytes, key.bytes));
+	return order != 0 ? order : (int)bytes - (int)key.bytes;
+}
+
+/* Like find_item, for a list. */
+static void find_entry(const struct source *list, struct get_many_key key, uint8_t *item,
+		       struct excerpt_ticket *t)
+{
+	uint8_t head[TXN_LIST_HEAD_BYTES] = { 0 }, entry[TXN_LIST_ENTRY_BYTES];
+
+	(void)copy(list, 0, head, sizeof(head));
+	memset(item, 0, TXN_RECORD_ITEM_BYTES);
+	for (uint32_t low = 0, end = load_u32(head); low < end;) {
+		const uint32_t middle = low + (end - low) / 2;
+		const int order = compare_entry(list, middle, key, entry);
+
+		if (order == 0) {
+			memcpy(item, entry, TXN_RECORD_ITEM_BYTES);
+			t->is_split = true;
+			t->start = t->offset = load_u32(entry + TXN_LIST_VALUE_AT);
+			t->end = t->start + load_u32(entry + 4);
+			return;
+		}
+		if (order < 0)
+			low = middle + 1;
+		else
+			end = middle;
+	}
+}
+
+/* Returns the number of lists that a main record names. */
+static uint8_t count_lists(const struct source *main)
+{
+	uint8_t head[TXN_RECORD_HEAD_BYTES];
+
+	return copy(main, 0, head, sizeof(head)) && head[0] == TXN_RECORD_LISTS ? head[2] : 0;
+}
+
 uint32_t excerpt_serve(struct shards *s, const struct wire_message *m, uint8_t *out,
 		       uint32_t bytes_max)
 {
@@ -108,10 +161,14 @@ uint32_t excerpt_serve(struct shards *s, const struct wire_message *m, uint8_t *
 	uint32_t at = 0, offset, bytes;
 	struct get_many_key key = get_many_next_key(m->value, &at), ticket;
 
-	if (!s->base->guard || !s->base->guard->keys || !open_record(s, m, &source))
+	if (!open_record(s, m, &source))
 		return 0;
-	if (at == m->value_bytes && record == LOCK_RECORD_MAIN) {
-		find_item(&source, key, out, &t);
+	if (at == m->value_bytes && record == LOCK_RECORD_MAIN && count_lists(&source) != 0) {
+		out[0] = count_lists(&source);
+		return EXCERPT_LISTS_BYTES;
+	}
+	if (at == m->value_bytes && (record == LOCK_RECORD_MAIN || record >= LOCK_RECORD_LISTS)) {
+		(record == LOCK_RECORD_MAIN ? find_item : find_entry)(&source, key, out, &t);
 		sign(s, id, key, &t);
 		memcpy(out + TXN_RECORD_ITEM_BYTES, &t, sizeof(t));
 		return TXN_RECORD_ITEM_BYTES + sizeof(t);

@@ -3,12 +3,14 @@
  * One check for each incompatible change that a running cluster can be affected by. Each also has
  * its upgrade step in docs/CHANGELOG.md.
  */
+#include <stdlib.h>
 #include <string.h>
 
 #include "mgmt/cairnctl/provision/upgrade_report.h"
 #include "mgmt/cli/ask.h"
 #include "mgmt/cli/hosts.h"
 #include "mgmt/common/config_endpoint.h"
+#include "mgmt/common/config_removed.h"
 #include "replication/core/types.h"
 
 #define GATEWAY_TIMEOUT_MS 10000u
@@ -41,6 +43,19 @@ static const json_t *redis_users(const struct upgrade_node *n)
 	return json_object_get(pool_json(&p), "reply");
 }
 
+/* Returns a number from the gateway's INFO, or 0. `label` ends with its colon. */
+static unsigned long long redis_figure(const struct upgrade_node *n, const char *label)
+{
+	static const char *const words[] = { "redis", "info", "everything", NULL };
+	struct process p = { .timeout_ms = GATEWAY_TIMEOUT_MS };
+
+	if (!has_gateway(n) || hosts_run(n->host, words, &p) != CTL_EXIT_OK)
+		return 0;
+	const char *line = strstr(p.output, label);
+
+	return line ? strtoull(line + strlen(label), NULL, 10) : 0;
+}
+
 static bool has_rule(const json_t *user, const char *rule)
 {
 	const char *line = json_is_string(user) ? json_string_value(user) : "";
@@ -50,6 +65,33 @@ static bool has_rule(const json_t *user, const char *rule)
 }
 
 /* ---- 0.8.0 ----------------------------------------------------------------------------------- */
+
+static void check_removed_settings(const struct upgrade_node *n)
+{
+	const struct config_removed *r;
+
+	for (size_t i = 0; (r = config_removed_at(i)); i++) {
+		const char *name = pool_text("%s.%s", r->section, r->name);
+
+		if (strcmp(setting(n, name), r->lost) == 0)
+			upgrade_report_add(n, UPGRADE_MAY_BREAK,
+					   pool_text("the setting %s=%s will be ignored; %s", name,
+						     r->lost, r->instead),
+					   pool_text("run: cairnctl config unset %s", name));
+	}
+}
+
+static void check_divided_commands(const struct upgrade_node *n)
+{
+	if (redis_figure(n, "split_commands:") != 0)
+		upgrade_report_add(
+			n, UPGRADE_BREAKS,
+			"the Redis gateway has run commands in several steps; those "
+			"with more than 1024 keys or 1 MiB can fail until the upgrade is "
+			"complete, and FLUSHDB or KEYS in a transaction will fail afterwards too",
+			"send FLUSHDB, FLUSHALL, KEYS, SCAN and DBSIZE outside MULTI, and pause "
+			"the programs that send large commands during the upgrade");
+}
 
 static bool listens_on_loopback(const struct upgrade_node *n, const char *name)
 {
@@ -103,6 +145,8 @@ static const struct {
 	const char *release; /* the first with the change, without its patch level */
 	void (*run)(const struct upgrade_node *n);
 } checks[] = {
+	{ "0.8", check_removed_settings },
+	{ "0.8", check_divided_commands },
 	{ "0.8", check_loopback_passwords },
 };
 

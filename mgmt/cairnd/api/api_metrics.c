@@ -305,8 +305,6 @@ static void emit_redis(struct scrape *s)
 	emit_labelled(s, "failed", known, t.commands_failed);
 	emit_labelled(s, "refused", known, t.commands_refused);
 	emit_value(s, "cairn_redis_unknown_writes_total", known, t.unknown);
-	emit_value(s, "cairn_redis_split_commands_total", known, t.split);
-	emit_value(s, "cairn_redis_split_chunks_total", known, t.chunks);
 	exposition_begin(&s->e, "cairn_redis_txn_routes_total");
 	for (enum txn_reason reason = 0; reason < TXN_REASONS; reason++)
 		emit_labelled(s, txn_reason_name(reason), known, t.routed[reason]);

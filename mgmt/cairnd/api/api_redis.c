@@ -107,23 +107,10 @@ void api_redis_warnings(const struct api_view *view, json_t *list)
 		add_expiry(r->total.certificate_expires_s, "expired", list);
 }
 
-static void add_divided(const struct redis *r, json_t *list)
-{
-	struct problem p;
-
-	problem_set(&p, PROBLEM_REDIS_DIVIDED,
-		    "the Redis gateway ran a command or an EXEC in several steps instead of "
-		    "atomically in the last %u minutes (%llu since its start)",
-		    REDIS_REPORT_RECENT_MINUTES, (unsigned long long)r->total.split);
-	json_array_append_new(list, api_problem(&p));
-}
-
 void api_redis_notices(const struct api_view *view, json_t *list)
 {
 	uint64_t expires_s = view->redis ? view->redis->total.certificate_expires_s : 0;
 
 	if (expires_s > view->unix_s && expires_s - view->unix_s < EXPIRY_NOTICE_S)
 		add_expiry(expires_s, "expires", list);
-	if (view->redis && view->redis->total.split_recently != 0)
-		add_divided(view->redis, list);
 }

@@ -289,10 +289,12 @@ static void restore_records(struct salvage *s, const struct salvage_row *row)
 	for (uint8_t n = LOCK_RECORD_MAIN; holder != 0 && n < UINT8_MAX; n++) {
 		lock_record_key(name, holder, (enum lock_record)n);
 		record = salvage_table_find(&s->keys, name, sizeof(name));
-		if (!record)
+		if (!record && n >= LOCK_RECORD_LISTS)
 			return;
-		if (!record->chosen && record->replaced &&
-		    !lacks_fragment(s, record->replaced->value)) {
+		if (!record) /* the lists do not follow the values directly */
+			n = LOCK_RECORD_LISTS - 1;
+		else if (!record->chosen && record->replaced &&
+			 !lacks_fragment(s, record->replaced->value)) {
 			record->verdict = SALVAGE_CERTAIN;
 			keep(s, record, sizeof(name), record->replaced);
 		}

@@ -31,7 +31,6 @@ enum command_category {
 
 enum command_flag {
 	COMMAND_GROWS = 1 << 0,	      /* refused above maxmemory */
-	COMMAND_FANOUT = 1 << 1,      /* can be divided between its keys (fanout.h) */
 	COMMAND_ADDS = 1 << 2,	      /* an increment (strings_delta) */
 	COMMAND_TO_DB = 1 << 3,	      /* keys_target() gives the second key's database */
 	COMMAND_NUMKEYS = 1 << 4,     /* has a numkeys argument */

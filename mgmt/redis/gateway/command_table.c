@@ -37,7 +37,6 @@
 #define ADMIN	     (IS(ADMIN) | DANGER)
 
 #define GROWS	  COMMAND_GROWS
-#define FANOUT	  COMMAND_FANOUT
 #define ASYNC	  COMMAND_ASYNC
 #define OFFLINE	  COMMAND_OFFLINE
 #define NO_MULTI  COMMAND_NO_MULTI
@@ -59,7 +58,7 @@
 /* clang-format off */
 static const struct command commands[] = {
 	{ "get", 2, R | STRING | FAST, 0, ONE(strings_get), "Reads a string" },
-	{ "mget", -2, R | STRING | FAST, FANOUT, KEYS(1, -1, 1, strings_mget),
+	{ "mget", -2, R | STRING | FAST, 0, KEYS(1, -1, 1, strings_mget),
 	  "Reads several strings" },
 	{ "getrange", 4, R | STRING, 0, ONE(strings_getrange), "Reads a substring" },
 	{ "substr", 4, R | STRING, 0, ONE(strings_getrange), "Reads a substring" },
@@ -73,7 +72,7 @@ static const struct command commands[] = {
 	  "Writes a string with a TTL in seconds" },
 	{ "psetex", 4, W | STRING, GROWS, ONE(strings_setex),
 	  "Writes a string with a TTL in milliseconds" },
-	{ "mset", -3, W | STRING, GROWS | FANOUT, KEYS(1, -1, 2, strings_mset),
+	{ "mset", -3, W | STRING, GROWS, KEYS(1, -1, 2, strings_mset),
 	  "Writes several strings" },
 	{ "msetnx", -3, W | STRING, GROWS, KEYS(1, -1, 2, strings_msetnx),
 	  "Writes several strings if none of the keys exists" },
@@ -95,11 +94,11 @@ static const struct command commands[] = {
 	{ "incrbyfloat", 3, W | STRING | FAST, GROWS, ONE(strings_incrbyfloat),
 	  "Adds a floating-point number" },
 
-	{ "del", -2, W | KEY, FANOUT, KEYS(1, -1, 1, keys_del), "Deletes keys" },
-	{ "unlink", -2, W | KEY | FAST, FANOUT, KEYS(1, -1, 1, keys_del), "Deletes keys" },
-	{ "exists", -2, R | KEY | FAST, FANOUT, KEYS(1, -1, 1, keys_exists),
+	{ "del", -2, W | KEY, 0, KEYS(1, -1, 1, keys_del), "Deletes keys" },
+	{ "unlink", -2, W | KEY | FAST, 0, KEYS(1, -1, 1, keys_del), "Deletes keys" },
+	{ "exists", -2, R | KEY | FAST, 0, KEYS(1, -1, 1, keys_exists),
 	  "Counts how many of the keys exist" },
-	{ "touch", -2, R | KEY | FAST, FANOUT, KEYS(1, -1, 1, keys_exists),
+	{ "touch", -2, R | KEY | FAST, 0, KEYS(1, -1, 1, keys_exists),
 	  "Counts how many of the keys exist" },
 	{ "type", 2, R | KEY | FAST, 0, ONE(keys_type), "Returns string, hash or none" },
 	{ "expire", -3, W | KEY | FAST, 0, ONE(keys_expire), "Sets a TTL in seconds" },

@@ -15,7 +15,7 @@ void gateway_init(struct gateway *g, struct backend *backend, uint64_t seed)
 	queue_init_all(&g->queues);
 	queue_init_all(&g->flush_queues);
 	list_init(&g->flushes);
-	executor_init(&g->executor, &g->queues);
+	executor_init(&g->executor, &g->queues, g->settings.query_bytes);
 	acl_init(&g->acl, seed);
 	pubsub_init(&g->pubsub, &g->queues, seed);
 	sentinel_init(g);

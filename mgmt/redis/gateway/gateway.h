@@ -69,13 +69,11 @@ struct gateway {
 	bool cut_off;		   /* no node serves this gateway's requests */
 	uint32_t connection_count; /* connections with an open socket */
 	uint64_t started_ns;
-	uint64_t split_ns; /* when a command was last divided, or 0 */
 	uint64_t random, random_cursor;
 	struct {
 		uint64_t connections, rejected, evicted, protocol_errors, wrong_passwords;
 		uint64_t bytes_in, bytes_out;
-		uint64_t hits, misses;	/* keys that read-only commands found and did not find */
-		uint64_t split, chunks; /* commands that were not atomic, and their atomic parts */
+		uint64_t hits, misses; /* keys that read-only commands found and did not find */
 		uint64_t direct[BACKEND_DIRECT_RESULTS]; /* commands that tried a direct read */
 		struct gateway_calls command[COMMANDS_MAX];
 	} count;

@@ -6,6 +6,7 @@
 #include "mgmt/redis/data/strings.h"
 #include "mgmt/redis/gateway/execution/direct.h"
 #include "mgmt/redis/gateway/execution/eval.h"
+#include "mgmt/redis/gateway/execution/scope.h"
 #include "mgmt/redis/gateway/execution/sequence.h"
 #include "mgmt/redis/gateway/gateway.h"
 
@@ -42,8 +43,11 @@ void request_free(struct request *r)
 	buffer_release(&r->connection->account, r, r->bytes);
 }
 
-/* The packed form is u8 database, u32 argc, u32 query_bytes, and one field per argument. */
-#define PACKED_HEAD_BYTES 9u
+/* The packed form is u8 database, u32 argc, u32 query_bytes, u8 command, and the arguments as
+ * fields. */
+#define PACKED_HEAD_BYTES 10u
+
+_Static_assert(COMMANDS_MAX <= UINT8_MAX + 1, "a packed command");
 
 void request_pack(const struct request *r, struct buffer *out)
 {
@@ -51,6 +55,7 @@ void request_pack(const struct request *r, struct buffer *out)
 
 	store_u32(head + 1, r->argc);
 	store_u32(head + 5, (uint32_t)r->query_bytes);
+	head[9] = (uint8_t)command_index(r->command);
 	buffer_add(out, (struct text) { head, sizeof(head) });
 	for (uint32_t i = 0; i < r->argc; i++)
 		buffer_add_field(out, r->argv[i]);
@@ -91,7 +96,7 @@ struct request *request_unpack(struct connection *c, struct text *rest)
 	*rest = text_from(*rest, PACKED_HEAD_BYTES);
 	for (uint32_t i = 0; i < r->argc; i++)
 		buffer_take_field(rest, &r->argv[i]);
-	r->command = command_find(r->argv, r->argc);
+	r->command = command_at(head[9]);
 	request_locate(r, head[0]);
 	return r;
 }
@@ -192,13 +197,6 @@ void request_unknown_subcommand(struct request *r)
 			    : "");
 }
 
-void request_refuse_keys(struct reply *reply)
-{
-	reply_error(reply,
-		    "ERR multi-key writes are disabled by [redis] exec = \"one-key\". "
-		    "Send one command per key");
-}
-
 bool request_has_valid_keys(struct request *r)
 {
 	for (uint32_t i = 0; i < r->key_count; i++)
@@ -240,11 +238,6 @@ static bool is_allowed_in_state(struct request *r)
 	if (s->maxmemory != 0 && (c->flags & COMMAND_GROWS) &&
 	    gateway_used_bytes(r->gateway) > s->maxmemory)
 		return reply_error(&r->reply, REPLY_OOM);
-	if (s->one_key && r->key_count > 1 && !r->one_key && command_writes(c) &&
-	    c->run != keys_del) {
-		request_refuse_keys(&r->reply);
-		return false;
-	}
 	return true;
 }
 
@@ -285,6 +278,17 @@ size_t request_run(struct request *r, struct item *only)
 	return r->reply.out.bytes;
 }
 
+static void reply_over_limit(struct request *r)
+{
+	reply_clear(&r->reply);
+	reply_error(&r->reply,
+		    "ERR the command does not fit in one transaction, which has at most %u keys "
+		    "(%u that scripts have not declared), reads %u MiB and writes %zu MiB, or less "
+		    "with a small store or log; nothing was changed. Divide it" REPLY_USE_HOSTED,
+		    TASK_KEYS_MAX, SCOPE_UNDECLARED_MAX, TASK_READ_BYTES_MAX >> 20,
+		    r->gateway->executor.write_bytes_max >> 20);
+}
+
 void request_finish(struct request *r, enum outcome outcome)
 {
 	struct gateway_calls *calls = &r->gateway->count.command[command_index(r->command)];
@@ -293,7 +297,9 @@ void request_finish(struct request *r, enum outcome outcome)
 		return;
 	r->outcome = outcome;
 	r->done = true;
-	if (outcome != OUTCOME_OK)
+	if (outcome == OUTCOME_OVER_LIMIT)
+		reply_over_limit(r);
+	else if (outcome != OUTCOME_OK)
 		outcome_reply(&r->reply, outcome);
 	if (r->reply.too_long) {
 		reply_clear(&r->reply);

@@ -28,12 +28,12 @@ struct request {
 	bool changed;	  /* the command is known to have changed something */
 	bool silent;	  /* CLIENT REPLY suppresses the reply */
 	bool one_key;	  /* the command refers to exactly one distinct key */
+	bool is_indirect; /* a direct read of it has failed */
 	bool has_flushed; /* a run of this script has reported a flush */
 	uint8_t db, target_db;
 	uint32_t key_count;	   /* 0 if the arity is wrong */
 	size_t query_bytes, bytes; /* size on the wire, and size of this allocation */
 	uint32_t keys_found;	   /* keys that existed after the last run */
-	uint32_t pieces;	   /* atomic steps that fanout.h has taken */
 	uint32_t argc;
 	struct text argv[];
 };
@@ -89,8 +89,5 @@ struct call request_call(struct request *r, struct item *only, struct item **ite
 size_t request_run(struct request *r, struct item *only);
 
 request_function request_unknown_subcommand;
-
-/* Write the error for a multi-key write under [redis] exec = "one-key". */
-void request_refuse_keys(struct reply *reply);
 
 #endif

@@ -9,7 +9,7 @@
 #include "mgmt/redis/resp/text.h"
 
 #define QUERY_LINE_BYTES_MAX 65536u
-#define QUERY_ERROR_BYTES    64u
+#define QUERY_ERROR_BYTES    96u
 
 enum query_verdict { QUERY_MORE, QUERY_COMPLETE, QUERY_BAD };
 

@@ -92,11 +92,6 @@ static void publish(struct alarm *t)
 		.wrong_passwords = g->count.wrong_passwords,
 		.bytes_in = g->count.bytes_in,
 		.bytes_out = g->count.bytes_out,
-		.split = g->count.split,
-		.chunks = g->count.chunks,
-		.split_recently = g->split_ns != 0 &&
-				  g->alarms.now_ns - g->split_ns <
-					  NSEC_PER_MSEC * 60000 * REDIS_REPORT_RECENT_MINUTES,
 		.limits = limits_reached(g),
 		.is_unverifiable = r->is_unverifiable,
 		.open_users = g->acl.open_users,

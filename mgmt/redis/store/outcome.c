@@ -40,6 +40,10 @@ void outcome_reply(struct reply *r, enum outcome o)
 		[OUTCOME_FULL] =
 			"OOM command not allowed when the cluster's memory or log is full."
 			" Delete keys; see cairnctl status. Only a hosted database evicts keys",
+		[OUTCOME_FULL_FOR_BULK] =
+			"OOM the cluster lacks the space for a transaction of this size;"
+			" nothing was changed. Send at most 1024 keys and 1 MiB at a time,"
+			" and see cairnctl status",
 		[OUTCOME_TOO_LARGE] =
 			"ERR string exceeds maximum allowed size (1 MiB; less with a"
 			" small store, log or MTU)" REPLY_USE_HOSTED,
@@ -47,9 +51,7 @@ void outcome_reply(struct reply *r, enum outcome o)
 			"ERR a node of the cluster is too old for this command;"
 			" nothing was changed. Upgrade all nodes",
 		[OUTCOME_OVER_LIMIT] =
-			"ERR the command does not fit in one transaction (at most 1024 keys and 1 "
-			"MiB of new values, and no KEYS, SCAN or FLUSHDB in MULTI); nothing was "
-			"changed. Divide it, or use a hosted database",
+			"ERR the command exceeds the limits of a transaction; nothing was changed",
 		[OUTCOME_TOO_SLOW] =
 			"ERR the scripts of this transaction together exceed [redis] script_ms; "
 			"nothing was changed. Divide it",
@@ -60,7 +62,7 @@ void outcome_reply(struct reply *r, enum outcome o)
 			"UNKNOWN the cluster did not respond; the command may have taken effect or "
 			"may take effect later",
 		[OUTCOME_PARTLY] =
-			"UNKNOWN the multi-key command failed and may have been partly applied. "
+			"UNKNOWN a flush or a PUBLISH failed after the command had changed data. "
 			"See cairnctl status",
 	};
 

@@ -17,6 +17,7 @@ enum outcome {
 	OUTCOME_UNDECIDED,	/* a read-only cluster cannot serve one of its keys */
 	OUTCOME_UNDECIDED_LOCK, /* nor finish the commit that has locked one */
 	OUTCOME_FULL,
+	OUTCOME_FULL_FOR_BULK, /* smaller transactions may still fit */
 	OUTCOME_TOO_LARGE,
 	OUTCOME_OLD_RELEASE,
 	OUTCOME_OVER_LIMIT, /* it does not fit in one transaction */

@@ -3,7 +3,7 @@
 
 #include "mgmt/redis/store/executor.h"
 
-#define ITEMS_BYTES_MAX (16u << 20)
+#define SLACK_FACTOR 2u /* for spare capacity, and for the savepoints of scripts */
 
 void task_init(struct task *t, struct executor *e, struct account *account)
 {
@@ -80,9 +80,14 @@ void task_init_item(struct executor *e, struct item *item)
 	item->own.account = &e->items;
 }
 
+bool task_fits(const struct task *t)
+{
+	return task_key_count(t) <= TASK_KEYS_MAX && t->value_bytes <= t->executor->write_bytes_max;
+}
+
 bool task_has_memory(struct task *t)
 {
-	t->is_oversized |= t->executor->items.bytes > ITEMS_BYTES_MAX;
+	t->is_oversized |= t->executor->items.bytes > SLACK_FACTOR * t->executor->write_bytes_max;
 	return !t->is_oversized;
 }
 

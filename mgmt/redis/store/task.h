@@ -8,8 +8,12 @@
 
 #include "mgmt/redis/store/queue.h"
 
-#define TASK_KEYS_MAX  TXN_KEYS_MAX
-#define TASK_BYTES_MAX TXN_BYTES_MAX /* total size of the new values that are known in advance */
+#define TASK_KEYS_MAX	    TXN_BULK_KEYS_MAX
+#define TASK_READ_BYTES_MAX (66u << 20) /* BITOP's input and its destination */
+
+/* Independent commands are combined up to these limits. A larger task is a *bulk* task. */
+#define TASK_GROUP_KEYS_MAX  TXN_KEYS_MAX
+#define TASK_GROUP_BYTES_MAX TXN_BYTES_MAX /* of the new values that are known in advance */
 
 /* How a task uses a key. */
 struct task_use {
@@ -91,10 +95,13 @@ static inline uint32_t task_key_count(const struct task *t)
 	return (uint32_t)t->by_name.count;
 }
 
-static inline bool task_fits(const struct task *t)
+static inline bool task_is_bulk(const struct task *t)
 {
-	return task_key_count(t) <= TASK_KEYS_MAX && t->value_bytes <= TASK_BYTES_MAX;
+	return task_key_count(t) > TASK_GROUP_KEYS_MAX || t->value_bytes > TASK_GROUP_BYTES_MAX;
 }
+
+/* Return false if the task's keys or its known values exceed the limits of a transaction. */
+bool task_fits(const struct task *t);
 
 /*
  * Start a task that fits. `done` is called once, and before this returns if there are no keys.

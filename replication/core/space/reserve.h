@@ -55,6 +55,13 @@ bool reserve_is_cleanup(const struct wire_message *m);
 bool reserve_is_neutral(const struct wire_message *m);
 
 /*
+ * Returns whether the request is a record of a transaction that has lists and only deletes keys.
+ * Such a record has this mark instead, and is neutral too.
+ */
+#define RESERVE_DELETES_MARK 2u
+bool reserve_only_deletes(const struct wire_message *m);
+
+/*
  * Returns whether the request is of a kind that may use the reserve: it cannot create its key, it
  * serves to end leases, it is a conditional update of .redis/users or of the flush marker, so that
  * an operator can lock out a client and delete its keys, or it belongs to a neutral transaction or

@@ -8,20 +8,18 @@
  * and optionally a ticket. The response is empty apart from its multi-get header if the node lacks
  * the record or rejects the ticket. Otherwise the header is followed by:
  *
- *   without a ticket  the main record's item for the key without its key and value, or zeros if
- *                     there is none; then a ticket for the start of the value
+ *   without a ticket  the record's item for the key without its key and value, or zeros if there
+ *                     is none; then a ticket for the start of the value. A main record that has
+ *                     lists gives only a u8 with their number, and the client asks each in turn.
  *   with a ticket     the bytes at the ticket's offset, at most up to the end of the value
  */
 #ifndef CAIRN_REPLICATION_CORE_TXN_EXCERPT_H
 #define CAIRN_REPLICATION_CORE_TXN_EXCERPT_H
 
 #include "replication/core/txn/get_many.h"
-#include "replication/core/txn/lock.h"
+#include "replication/core/txn/record.h"
 
-/* Limits of the main record, whose format is in dataplane/client/core/txn/locks/txn_record.c. */
-#define TXN_RECORD_HEAD_BYTES 4u
-#define TXN_RECORD_ITEM_BYTES 16u
-#define TXN_RECORD_ITEMS_MAX  2048u
+#define EXCERPT_LISTS_BYTES 1u
 
 /* Offsets count through the records of values if there are any, and otherwise in the main one. */
 struct excerpt_ticket {

@@ -147,22 +147,17 @@ def renewals(lab):
 
 
 def large_edits(lab):
-    """An EXEC that rewrites several MiB is atomic, and health reports one that is divided."""
+    """An EXEC is atomic if it rewrites several MiB, and if it has thousands of keys."""
     lab.up_patient("--wal-bytes", "256MiB")
     with Client(lab.redis(0), timeout=120) as client:
-        def edit(count):
-            return client.many([("MULTI",), *(("SETRANGE", i, 599999, "x") for i in range(count)),
+        def edit(count, offset):
+            return client.many([("MULTI",), *(("SETRANGE", i, offset, "x") for i in range(count)),
                                 ("EXEC",)])[-1]
 
-        def divided():
-            return "CAIRN-0153" in lab.ctl("health", "-o", "json", *lab.socket(0)).out
-
-        expect(edit(4) == [600000] * 4, "the EXEC failed")
-        expect(str(client.info()["split_commands"]) == "0", "the EXEC was divided")
+        expect(edit(4, 599999) == [600000] * 4, "the EXEC failed")
         expect([client("GET", i) for i in range(4)] == [bytes(599999) + b"x"] * 4, "the values")
-        expect(not divided(), "health reports a divided command")
-        client.many([("MULTI",), ("SET", "a", 1), ("DBSIZE",), ("SET", "b", 1), ("EXEC",)])
-        until(divided, 30, "health reports the divided EXEC")
+        expect(edit(3000, 0)[4:] == [1] * 2996, "the large EXEC failed")
+        client.says(3000, "DEL", *range(3001))
 
 
 def absent_watch(lab):

@@ -82,6 +82,21 @@ static void load(const char *text, struct config *c)
 	assert_int_equal(config_edit_load(text, "/etc/cairn/node.toml", c, &p), 0);
 }
 
+static void a_removed_setting_is_ignored_and_can_only_be_unset(void **state)
+{
+	char *text = strdup(BASE "[redis]\nexec = 'atomic'\npipeline = 'by-key'\n");
+	struct problem p;
+	struct config c;
+
+	(void)state;
+	load(text, &c);
+	assert_true(config_edit(&text, "f", "redis.exec", "one-key", &p) < 0);
+	assert_non_null(strstr(p.cure, "is atomic or fails"));
+	assert_int_equal(config_edit(&text, "f", "redis.exec", NULL, &p), 0);
+	assert_string_equal(text, BASE "[redis]\npipeline = 'by-key'\n");
+	free(text);
+}
+
 static void undoes_edits_of_the_file(void **state)
 {
 	static struct config running, edited;
@@ -152,6 +167,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(keeps_comments_and_layout),
 		cmocka_unit_test(rejects_bad_names_and_values),
+		cmocka_unit_test(a_removed_setting_is_ignored_and_can_only_be_unset),
 		cmocka_unit_test(undoes_edits_of_the_file),
 		cmocka_unit_test(operators_cannot_name_files),
 	};

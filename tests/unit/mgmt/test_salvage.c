@@ -606,14 +606,13 @@ static void earlier_record_supplies_a_lost_part(void **state)
 }
 
 /* The log has a lock, the committed record, the unlock and the record's deletion. */
-static void lost_unlock_restores_the_record(void **state)
+static void lost_unlock_restores(enum lock_record number)
 {
 	uint8_t name[LOCK_RECORD_KEY_BYTES], room[2][FIELD_BYTES_MAX];
 	struct record records[4];
 
-	(void)state;
 	prepare_txn(ENGINE_HERMES, 0);
-	lock_record_key(name, 8, LOCK_RECORD_MAIN);
+	lock_record_key(name, 8, number);
 	for (uint32_t i = 0; i < ARRAY_LEN(records); i++) {
 		const struct lock lock = { 8, { i == 0, i == 0 }, .writable = true };
 		struct value value = { (const uint8_t *)(i == 2 ? "unlock" : "locked"), 6, 0 };
@@ -642,6 +641,13 @@ static void lost_unlock_restores_the_record(void **state)
 		destroy(0, 0, "unlock");
 	}
 	end_rig();
+}
+
+static void lost_unlock_restores_the_record(void **state)
+{
+	(void)state;
+	lost_unlock_restores(LOCK_RECORD_MAIN);
+	lost_unlock_restores(LOCK_RECORD_LISTS);
 }
 
 /* ---- repeated recovery ----------------------------------------------------------------------- */

@@ -110,6 +110,25 @@ static void loopback_clients_without_a_password(void **state)
 		assert_false(reports("loopback", unaffected[i]));
 }
 
+static void removed_settings(void **state)
+{
+	(void)state;
+	assert_true(reports("redis.exec=one-key",
+			    (struct example) { "", "'redis.exec': 'one-key'", NULL, NULL }));
+	assert_false(reports("redis.exec",
+			     (struct example) { "", "'redis.exec': 'atomic'", NULL, NULL }));
+}
+
+/* The gateway gives the same response to every command. */
+static void divided_commands(void **state)
+{
+	(void)state;
+	assert_true(reports("several steps",
+			    (struct example) { GATEWAY, "", "'split_commands:12'", NULL }));
+	assert_false(reports("several steps",
+			     (struct example) { GATEWAY, "", "'split_commands:0'", NULL }));
+}
+
 static void nodes_share_a_finding(void **state)
 {
 	const struct example e = { SECURED "," GATEWAY, LOOPBACK, DEFAULT_USER, NULL };
@@ -130,6 +149,8 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(loopback_clients_without_a_password),
+		cmocka_unit_test(removed_settings),
+		cmocka_unit_test(divided_commands),
 		cmocka_unit_test(nodes_share_a_finding),
 	};
 

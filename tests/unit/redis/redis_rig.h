@@ -62,7 +62,8 @@ struct rig {
 	bool has_old_node;     /* the cluster version is 0.7.0 */
 	bool lacks_sequencer;
 	bool aborts_txns;	   /* each attempt aborts after decide(), and another follows */
-	bool lacks_txns;	   /* transactions get OLD_RELEASE */
+	bool lacks_lists;	   /* bulk transactions that write get OLD_RELEASE */
+	bool lacks_reserve;	   /* if full, it admits only transactions with uses_reserve */
 	uint32_t record_bytes_max; /* on what a transaction declares, or 0 */
 	bool lacks_except;	   /* the nodes do not support WIRE_EXCEPT */
 	bool ignores_flush;	   /* the node has not noticed the flush marker */

@@ -201,10 +201,9 @@ static void test_replies_tell_what_was_done(void **state)
 	talk(&a, "set k 2;set l 2", "-CLUSTERDOWN;-TRYAGAIN");
 	assert_in_range(rig->now_ns - began_ns, 500 * NSEC_PER_MSEC, 900 * NSEC_PER_MSEC);
 	talk(&a, "multi;get k;set l 2;exec", "+OK;+QUEUED;+QUEUED;-CLUSTERDOWN");
-	/* The first step is done: "send it again" would do it twice. */
+	/* The commit precedes the PUBLISH, so a retry would increment the key twice. */
 	rig->updates_end = CAIRN_OK;
-	rig->lacks_txns = true;
-	say(&a, "multi;incr n;incr m;exec");
+	say(&a, "multi;incr n;publish c m;exec");
 	while (!rig_find(rig, text_of("n")))
 		rig_step(rig);
 	rig->updates_end = CAIRN_NOT_SERVING;
@@ -225,9 +224,6 @@ static void test_watch(void **state)
 	talk(&a, "watch k;set k 2;watch l k;multi;incr l;exec;get l",
 	     "+OK;+OK;+OK;+OK;+QUEUED;*-1;$-1");
 	talk(&a, "watch k l;set l 1;multi;exec", "+OK;+OK;+OK;*-1");
-	rig->gateway[0].settings.one_key = true;
-	talk(&a, "mset k 1 l 1;mset k 1 k 2;del x y;multi;get k;get l;exec",
-	     "-ERR multi-key;+OK;:0;+OK;+QUEUED;+QUEUED;-EXECABORT");
 }
 
 static void test_rights_hold_everywhere_at_once(void **state)
@@ -471,7 +467,7 @@ static void test_a_slowly_lost_race_is_followed_by_a_transaction(void **state)
 	lose_a_race_in(850, 1);
 	lose_a_race_in(500, 1);
 	lose_a_race_in(300, 0);
-	rig->lacks_txns = true;
+	rig->is_full = rig->lacks_reserve = true;
 	lose_a_race_in(850, 0);
 }
 

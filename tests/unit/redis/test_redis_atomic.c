@@ -1,10 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* test_redis_atomic.c: multi-key commands, their division into chunks, and pipeline order. */
+/* test_redis_atomic.c: multi-key commands, their limits, and pipeline order. */
 #include "replication/core/time_units.h"
 #include "tests/unit/redis/redis_talk.h"
 
 #define QUEUED_2   "+OK;+QUEUED;+QUEUED;"
 #define OVER_LIMIT "-ERR the command does not fit"
+#define DISCARDED  "-EXECABORT Transaction discarded because of: "
 #define FIVE_SETS  "set a 1;set b 1;set c 1;set d 1;set e 1"
 #define FIVE_OKS   "+OK;+OK;+OK;+OK;+OK"
 
@@ -52,11 +53,10 @@ static void exec_many(const char *format, uint32_t count, const char *reply)
 	hears(&a, repeat("+OK;", "+QUEUED;", count, reply));
 }
 
-static void assert_split(uint64_t commands, uint64_t chunks)
+static void assert_commits(uint32_t count)
 {
-	assert_int_equal(gateway->count.split, commands);
-	assert_int_equal(gateway->count.chunks, chunks);
-	gateway->count.split = gateway->count.chunks = 0;
+	assert_int_equal(rig->count.commits, count);
+	rig->count.commits = 0;
 }
 
 static void test_exec_on_one_key_is_one_write(void **state)
@@ -79,60 +79,70 @@ static void test_exec_is_one_commit(void **state)
 	/* With a TTL, this value needs padding. */
 	talk(&a, "set @500 @840;multi;expire @500 9;del k;exec;strlen @500;ttl @500",
 	     "+OK;" QUEUED_2 "*2 :1 :0;:840;:9");
-	assert_split(0, 0);
 }
 
-static void test_many_keys_run_in_chunks(void **state)
+static void test_many_keys_are_one_commit(void **state)
 {
 	(void)state;
-	talk(&a, repeat("mset", " %u v", 1024, " 0 w"), "+OK");
-	assert_split(0, 0);
-	talk(&a, repeat("mget", " %u", 1025, ""), "*1025 $1 w $1 v");
-	assert_split(1, 2);
-	talk(&a, repeat("del", " %u", 1025, " 0"), ":1024");
-	assert_split(1, 2);
-	exec_many("del %u;", 2049, "*2049 :0");
-	assert_split(1, 3);
-	talk(&a, repeat("msetnx", " %u v", 1025, ""), "-ERR 'msetnx' has 1025 keys");
+	talk(&a, repeat("mset", " %u v", 1100, " 0 w"), "+OK");
+	assert_commits(1);
+	talk(&a, repeat("mget", " %u", 1101, ""), "*1101 $1 w $1 v");
+	assert_int_equal(gateway->executor.count.snapshots, 1);
+	talk(&a, repeat("del", " %u", 1101, " 0"), ":1100");
+	assert_commits(1);
+	exec_many("incr %u;", 1100, "*1100 :1");
+	assert_commits(1);
+	talk(&a, repeat("msetnx", " %u v", 1100, ""), ":0");
 	talk(&a, repeat("watch", " %u", 1025, ";multi;exec"), "-ERR a connection;+OK;*-1");
 }
 
-static void test_large_values_run_in_chunks(void **state)
+static void test_large_values_are_one_commit(void **state)
 {
 	(void)state;
 	talk(&a, "mset a @500000 b @500000 c @500000", "+OK");
-	assert_split(1, 2);
+	assert_commits(1);
 	talk(&a, "mget a b c;mset a 1 b @1048577;strlen a",
 	     "*3 $500000;-ERR string exceeds;:500000");
-	assert_split(0, 0);
-	talk(&a, "msetnx d @600000 e @600000;exists d e", ":1;:2");
-	assert_split(0, 0);
-	exec_many("setrange %u 999999 x;", 20, "*20 :1000000 :1000000");
-	assert_split(1, 4);
+	rig->count.commits = 0;
+	exec_many("setrange %u 999999 x;", 8, "*8 :1000000 :1000000");
+	assert_commits(1);
+}
+
+static void test_a_command_beyond_a_limit_changes_nothing(void **state)
+{
+	(void)state;
+	exec_many("setrange %u 999999 x;", 9, OVER_LIMIT " in one transaction, which has at most");
+	gateway->settings.query_bytes = 6u << 20;
+	talk(&a, repeat("mset", " %x v", TASK_KEYS_MAX + 1, ""), OVER_LIMIT);
+	rig->lacks_lists = true;
+	talk(&a, repeat("mset", " %u v", 1025, ""), "-ERR a node");
 	rig->record_bytes_max = 5000;
-	talk(&a, "mset a @2000 b @2000 c @2000 d @2000;strlen d", "+OK;:2000");
-	assert_split(1, 2);
+	talk(&a, "mset a @2000 b @2000 c @2000 d @2000;dbsize", OVER_LIMIT ";:0");
+	talk(&a, "set a @2000;set b @2000;set c @2000;set d @2000", "+OK;+OK;+OK;+OK");
+	gateway->settings.query_bytes = 5000;
+	talk(&a, "mset a @3000 b @3000", "-ERR Protocol error: invalid bulk length");
 }
 
-static void test_a_scan_ends_a_chunk(void **state)
+static void test_a_walk_is_no_part_of_a_transaction(void **state)
 {
 	(void)state;
-	talk(&a, "multi;mset a 1 b 1;dbsize;flushdb;set c 1;keys *;exec",
-	     QUEUED_2 "+QUEUED;+QUEUED;+QUEUED;*5 +OK :2 +OK +OK *1 $1 c");
-	assert_split(1, 5);
+	talk(&a, "set a 1;multi;flushdb;exec", "+OK;+OK;+QUEUED;" DISCARDED "'flushdb' cannot");
+	talk(&a, "multi;set b 1;dbsize;exec", QUEUED_2 DISCARDED "'dbsize' cannot");
+	talk(&a, "watch a;multi;keys *;exec", "+OK;+OK;+QUEUED;" DISCARDED "'keys' cannot");
+	talk(&a, "multi;keys *;dbsize;exec", QUEUED_2 "*2 *1 $1 a :1");
 }
 
-static void test_atomic_mode_and_watch_divide_nothing(void **state)
+static void test_a_bulk_task_delays_no_other(void **state)
 {
 	(void)state;
-	talk(&a, "watch a;multi;set a 1;keys *;exec", "+OK;" QUEUED_2 OVER_LIMIT);
-	gateway->settings.atomic = true;
-	talk(&a, "mset a @600000 b @600000", OVER_LIMIT);
-	exec_many("setrange %u 999999 x;", 9, OVER_LIMIT);
-	exec_many("incr %u;", 1025, OVER_LIMIT);
-	rig->lacks_txns = true;
-	talk(&a, "mset a 1 b 1;dbsize;" FIVE_SETS, "-ERR a node;:0;" FIVE_OKS);
-	assert_split(0, 0);
+	rig->lacks_sequencer = true;
+	rig->lock_wait_ns = NSEC_PER_SEC;
+	say(&a, repeat("mset", " %u v", 2 * TASK_GROUP_KEYS_MAX, ""));
+	rig_run(rig, 5);
+	assert_true(gateway->executor.lane[EXECUTOR_BULK].load > 0);
+	talk(&neighbour, repeat("mset", " other%u v", 100, ""), "+OK");
+	assert_commits(1);
+	hears(&a, "+OK");
 }
 
 static void test_a_full_store_can_shrink(void **state)
@@ -140,28 +150,14 @@ static void test_a_full_store_can_shrink(void **state)
 	(void)state;
 	talk(&a, FIVE_SETS ";hset h f long g 1", FIVE_OKS ";:2");
 	rig->is_full = true;
-	talk(&a, "mset a 2 x 2;rename a x;multi;del a;incr x;exec;mget a x",
-	     "-OOM;-OOM;" QUEUED_2 "-OOM;*2 $1 1 $-1");
-	assert_split(0, 0);
-	talk(&a, "multi;decr a;incr b;exec", QUEUED_2 "-OOM");
-	talk(&a, "del a b x;multi;hdel h g;expire c 9;exec", ":2;" QUEUED_2 "*2 :1 :1");
-	talk(&a, "multi;hset h f s;del c;exec", QUEUED_2 "*2 :0 :1");
-	assert_split(3, 7);
-	talk(&a, "del d;set x 1;del e;set y 1;dbsize", ":1;-OOM;:1;-OOM;:1");
-}
-
-static void test_commands_work_during_an_upgrade(void **state)
-{
-	(void)state;
-	rig->lacks_txns = true;
-	talk(&a, "mset a 1 b 2;rename a c;msetnx c 3 d 3;bitop or d b c;mget a c d",
-	     "+OK;+OK;:0;:1;*3 $-1 $1 1 $1 3");
-	talk(&a, "multi;incr b;del c d;exec", QUEUED_2 "*2 :3 :2");
-	talk(&a, repeat("exists b", " %u", 600, " b"), ":2");
-	rig->lacks_txns = false;
-	rig_run(rig, 1000);
-	talk(&a, "mset a 1 b 2", "+OK");
-	assert_int_equal(rig->count.commits, 1);
+	talk(&a, "mset a 2 x 2;multi;incr a;incr x;exec;mget a x",
+	     "-OOM;" QUEUED_2 "-OOM;*2 $1 1 $-1");
+	talk(&a, repeat("mset", " %u v", 1025, ""), "-OOM the cluster lacks the space for a");
+	talk(&a, "multi;decr a;incr b;exec", QUEUED_2 "*2 :0 :2");
+	talk(&a, "multi;hdel h g;expire c 9;exec", QUEUED_2 "*2 :1 :1");
+	rig->lacks_reserve = true;
+	talk(&a, "multi;decr a;del b;exec;del a b x", QUEUED_2 "-OOM;:2");
+	talk(&a, "del d;set x 1;del e;set y 1;dbsize", ":1;-OOM;:1;-OOM;:2");
 }
 
 static void test_pipelined_writes_commit_together(void **state)
@@ -171,10 +167,6 @@ static void test_pipelined_writes_commit_together(void **state)
 	     "$-1;:1;$-1;:1;*2 $1 1 $1 1;-ERR unknown;" FIVE_OKS ";$1 1;:2;$1 2");
 	assert_int_equal(rig->count.commits, 1);
 	talk(&a, FIVE_SETS ";expireat a 1;incr a;ttl a", FIVE_OKS ";:1;:1;:-1");
-	rig->count.commits = 0;
-	gateway->settings.by_key = true;
-	talk(&a, FIVE_SETS, FIVE_OKS);
-	assert_int_equal(rig->count.commits, 0);
 }
 
 static void test_unlock_follows_the_write(void **state)
@@ -216,10 +208,9 @@ static void test_conflicting_tasks_share_a_commit(void **state)
 	assert_int_equal(rig->count.commits, 2);
 	/* A refused task does not fail those that shared its transaction. */
 	rig->is_full = true;
-	say(&a, "mset a 3 b 3");
+	say(&a, "mset a 30 b 30");
 	talk(&neighbour, "mget a b", "*2 $1 2 $1 3");
 	hears(&a, "-OOM");
-	assert_split(0, 0);
 }
 
 static void test_transactions_alternate_with_single_writes(void **state)
@@ -320,7 +311,37 @@ static void test_mixed_reads_share_a_snapshot(void **state)
 	assert_int_equal(gateway->executor.count.snapshots, 1);
 }
 
-static void test_a_value_that_grows_between_attempts_divides_nothing(void **state)
+/* The read of a large value is slower, so a separate one would see the later state. */
+static void test_reads_take_effect_in_order(void **state)
+{
+	(void)state;
+	talk(&b, "set version @9000;ping;set document 1", "+OK;+PONG;+OK");
+	rig->backend[0].large_delay_ns = 50 * NSEC_PER_MSEC;
+	talk(&a, "get version", "$9000");
+	gateway->queues.small_reads = UINT32_MAX; /* a small value then needs no buffer */
+	say(&a, "get version;get document");
+	rig_run(rig, 20);
+	talk(&b, "set document 2;ping;set version 2", "+OK;+PONG;+OK");
+	hears(&a, "$9000;$1 1");
+}
+
+static void test_an_exec_of_reads_is_served_directly(void **state)
+{
+	(void)state;
+	talk(&a, "set a 1;hset h f 2;select 1;set a 3", "+OK;:1;+OK;+OK");
+	rig->direct_percent = 100;
+	rig->count.reads = 0;
+	gateway->executor.count.snapshots = 0;
+	talk(&a, "multi;mget a x;strlen a;exec", QUEUED_2 "*2 *2 $1 3 $-1 :1");
+	talk(&a, "select 0;multi;get h;hget h f;get a;exec",
+	     "+OK;" QUEUED_2
+	     "+QUEUED;*3 -WRONGTYPE Operation against a key holding the wrong kind "
+	     "of value $1 2 $1 1");
+	assert_int_equal(gateway->executor.count.snapshots + rig->count.reads, 0);
+	talk(&a, "watch a;set a 2;multi;get a;exec", "+OK;+OK;+OK;+QUEUED;*-1");
+}
+
+static void test_a_value_that_grows_between_attempts_is_read(void **state)
 {
 	(void)state;
 	rig->aborts_txns = true;
@@ -329,7 +350,6 @@ static void test_a_value_that_grows_between_attempts_divides_nothing(void **stat
 	talk(&b, "set large @500000", "+OK");
 	rig->aborts_txns = false;
 	hears(&a, "*3 :-1 :500000 :1");
-	assert_split(0, 0);
 }
 
 static size_t socket_bytes;
@@ -409,8 +429,6 @@ static void test_watch_notices_a_key_that_one_operation_creates_and_deletes(void
 		talk(&b, others[i][0], others[i][1]);
 		talk(&a, "multi;set x 1;exec;exists x lock", "+OK;+QUEUED;*-1;:0");
 	}
-	rig->lacks_txns = true;
-	talk(&b, others[0][0], others[0][1]);
 }
 
 /* The WATCH finds the key absent, and its second read shares a transaction with the creation. */
@@ -438,7 +456,6 @@ static void test_small_edits_of_large_values_are_atomic(void **state)
 	talk(&a, "set 0 @600000;ping;set 1 @600000", "+OK;+PONG;+OK");
 	exec_many("setrange %u 8 12345678;", 2, "*2 :600000 :600000");
 	assert_int_equal(rig->count.commits, 1);
-	assert_split(0, 0);
 }
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
@@ -448,12 +465,14 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		TEST(test_exec_on_one_key_is_one_write),
 		TEST(test_exec_is_one_commit),
-		TEST(test_many_keys_run_in_chunks),
-		TEST(test_large_values_run_in_chunks),
-		TEST(test_a_scan_ends_a_chunk),
-		TEST(test_atomic_mode_and_watch_divide_nothing),
+		TEST(test_many_keys_are_one_commit),
+		TEST(test_large_values_are_one_commit),
+		TEST(test_a_command_beyond_a_limit_changes_nothing),
+		TEST(test_a_walk_is_no_part_of_a_transaction),
+		TEST(test_a_bulk_task_delays_no_other),
 		TEST(test_a_full_store_can_shrink),
-		TEST(test_commands_work_during_an_upgrade),
+		TEST(test_reads_take_effect_in_order),
+		TEST(test_an_exec_of_reads_is_served_directly),
 		TEST(test_pipelined_writes_commit_together),
 		TEST(test_unlock_follows_the_write),
 		TEST(test_a_timeout_stops_the_pipeline),
@@ -466,7 +485,7 @@ int main(void)
 		TEST(test_a_busy_connection_recovers_from_a_timeout),
 		TEST(test_unneeded_values_are_not_read),
 		TEST(test_mixed_reads_share_a_snapshot),
-		TEST(test_a_value_that_grows_between_attempts_divides_nothing),
+		TEST(test_a_value_that_grows_between_attempts_is_read),
 		TEST(test_a_timeout_stops_writes_that_are_still_in_the_socket),
 		TEST(test_blind_writes_do_not_wait_for_each_other),
 		TEST(test_watch_notices_an_absent_key_that_existed_meanwhile),

@@ -248,7 +248,7 @@ static void other_databases_are_out_of_reach(void **state)
 	talk(&port[0],
 	     "eval redis.call('select',0)return(redis.call('get','b')) 0;"
 	     "eval return(redis.call('flushall')) 0;flushall;multi;flushall;exec",
-	     "$-1;+OK;+OK;+OK;+QUEUED;*1 +OK");
+	     "$-1;+OK;+OK;+OK;+QUEUED;-EXECABORT");
 	expect_match(&port[0], "client info", "* db=0 *");
 	talk(&a, "keys *;get b;select 1;get b", "*1;$6 native;+OK;$5 other");
 }

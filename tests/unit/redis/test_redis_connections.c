@@ -195,7 +195,7 @@ static void test_both_stages_of_a_stop_end_within_a_minute(void **state)
 	(void)state;
 	rig_open(&far, rig, 0, CONNECTION_TRUSTED);
 	talk(&a, "set k @100000", "+OK");
-	g->settings.strict = true;
+	g->settings.commands_max = 1;
 	repeat(&a, "get k\n", 100);
 	drain_gateway(g);
 	repeat(&far, "get k\n", 100);

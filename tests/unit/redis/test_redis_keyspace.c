@@ -243,7 +243,6 @@ static void test_a_flush_needs_neither_transactions_nor_space(void **state)
 	rig->is_full = true;
 	talk(&b, "flushdb;dbsize", "+OK;:0 ");
 	rig->is_full = false;
-	rig->lacks_txns = true;
 	talk(&a, "flushdb;dbsize", "+OK;:0 ");
 }
 
@@ -314,7 +313,7 @@ static void test_the_marker_ends_with_its_gateway(void **state)
 	fill();
 	begin_slow_flush();
 	rig->backend[0].is_cut_off = true;
-	hears(&a, "-UNKNOWN the multi-key command failed");
+	hears(&a, "-UNKNOWN a flush");
 	assert_non_null(marker());
 	talk(&b, "incr new;flushdb;dbsize", ":1;+OK;:0 ");
 }

@@ -104,7 +104,7 @@ static void end(struct deed *d, struct text reply, uint64_t step)
 	holds(d->is_ok || d->is_unknown || text_begins(line, text_of("-TRYAGAIN")) ||
 	      text_begins(line, text_of("-CLUSTERDOWN")) ||
 	      text_begins(line, text_of("-EXECABORT")));
-	if (d->is_ok && (d->kind == TRANSFER || d->kind == AUDIT) && !rig->lacks_txns)
+	if (d->is_ok && (d->kind == TRANSFER || d->kind == AUDIT))
 		holds(text_begins(text_from(reply, 1), text_from(reply, 1 + reply.bytes / 2)));
 	if (d->is_ok && d->kind == APPEND_TWICE) {
 		reply = text_from(reply, 1);
@@ -148,13 +148,11 @@ static void check_store(uint32_t who)
 	size_t previous = SIZE_MAX;
 	char name[32];
 
-	for (uint32_t i = 0; i < STAIR_KEYS && !rig->gateway[0].settings.by_key; i++) {
+	for (uint32_t i = 0; i < STAIR_KEYS; i++) {
 		snprintf(name, sizeof(name), "stair%u.%u", who, i);
 		holds(value_of(name).bytes <= previous);
 		previous = value_of(name).bytes;
 	}
-	if (rig->lacks_txns)
-		return;
 	holds(text_equal(value_of("credit"), value_of("debit")));
 	holds(text_equal(value_of("left"), value_of("right")));
 	holds((value_of("here").bytes == 0) != (value_of("there").bytes == 0));
@@ -285,10 +283,7 @@ static void run_seed(void)
 	rig->refused_percent = seed % 2 ? 0 : (uint32_t)rng_below(&rig->rng, 30);
 	rig->lacks_sequencer = seed % 2;
 	rig->unknown_percent = seed % 3 ? (uint32_t)rng_below(&rig->rng, 6) : 0;
-	rig->lacks_txns = seed % 5 == 0;
 	rig->direct_percent = seed % 4 < 2 ? 70 : 0;
-	for (uint32_t i = 0; i < RIG_GATEWAYS; i++)
-		rig->gateway[i].settings.by_key = seed % 7 == 0;
 	deed_count = 0;
 	play();
 	rig->refused_percent = rig->unknown_percent = 0;

@@ -352,14 +352,6 @@ static void test_a_slow_convoy_gets_five_timeouts(void **state)
 	assert_in_range(failures, 1, 20);
 }
 
-static void test_scripts_during_an_upgrade(void **state)
-{
-	(void)state;
-	rig->lacks_txns = true;
-	eval("return redis.call('incr', 'k') + redis.call('incr', 'other')", "-ERR a node");
-	eval("return redis.call('incr', 'k')", ":1");
-}
-
 /* Start an EXEC whose script needs several starts, and stop before it has run. */
 static void begin_transfer(const char *script)
 {
@@ -542,7 +534,6 @@ int main(void)
 		TEST(test_guesses_about_undeclared_keys_leave_no_trace),
 		TEST(test_scripts_that_name_keys_after_a_counter),
 		TEST(test_a_slow_convoy_gets_five_timeouts),
-		TEST(test_scripts_during_an_upgrade),
 		TEST(test_eviction_does_not_divide_an_exec),
 		TEST(test_an_acl_change_does_not_divide_an_exec),
 		TEST(test_an_exec_that_runs_out_of_time_changes_nothing),

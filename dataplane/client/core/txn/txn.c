@@ -11,9 +11,8 @@
 #define TIMEOUT_MAX_NS	   (UINT64_MAX / 4)
 #define BACK_OFF_NS	   (400 * NSEC_PER_USEC)
 #define BACK_OFF_DOUBLINGS 4u
-#define LEVEL_KEYS                                                                     \
-	32u /* the lock timeout doubles from this many keys, and with each factor of 4 \
-	     */
+#define LEVEL_KEYS	   32u /* the lock timeout doubles here, and with each further factor of 4 */
+#define LEVEL_KEY_BYTES	   2048u /* beyond TXN_BYTES_MAX, this much of the records counts as a key */
 
 struct txn_client *txn_client_create(const struct txn_client_config *config)
 {
@@ -135,6 +134,7 @@ void txn_job_end(struct txn_job *j)
 	free(j->items);
 	free(j->record[LOCK_RECORD_MAIN].data);
 	free(j->record[LOCK_RECORD_VALUES].data);
+	free(j->lists.data);
 	free(j);
 }
 
@@ -146,9 +146,14 @@ static int compare_items(const void *left, const void *right)
 	return order != 0 ? order : a->key_bytes - b->key_bytes;
 }
 
+static uint32_t keys_max(const struct txn *t)
+{
+	return t->is_bulk ? TXN_BULK_KEYS_MAX : t->has_lease ? TXN_ITEMS_MAX : TXN_KEYS_MAX;
+}
+
 static enum status add_items(struct txn_job *j, const struct txn *t)
 {
-	if (t->key_count == 0 || t->key_count > (t->has_lease ? TXN_ITEMS_MAX : TXN_KEYS_MAX))
+	if (t->key_count == 0 || t->key_count > keys_max(t))
 		return t->key_count == 0 ? STATUS_BAD_REQUEST : STATUS_TOO_LARGE;
 	j->items = calloc(t->key_count, sizeof(*j->items));
 	if (!j->items)
@@ -173,6 +178,18 @@ static enum status add_items(struct txn_job *j, const struct txn *t)
 	return STATUS_OK;
 }
 
+/* Returns the timeout level of a first attempt. */
+static uint32_t level_of(const struct txn *t)
+{
+	uint32_t keys = t->key_count, level = 0;
+
+	if (t->record_bytes > TXN_BYTES_MAX)
+		keys = max_u32(keys, t->record_bytes / LEVEL_KEY_BYTES);
+	for (; keys >= LEVEL_KEYS; keys /= 4)
+		level++;
+	return level;
+}
+
 enum status txn_job_of(struct txn_client *c, struct txn *t, uint8_t server, struct txn_job **ret)
 {
 	struct txn_job *j = txn_job_create(c, JOB_COORDINATOR, server, t->timeout_ns);
@@ -191,9 +208,7 @@ enum status txn_job_of(struct txn_client *c, struct txn *t, uint8_t server, stru
 	t->is_tentative = t->is_undecided = false;
 	j->txn = t;
 	j->routing.counted = TXN_REASONS;
-	for (uint32_t keys = j->count; keys >= LEVEL_KEYS; keys /= 4)
-		j->level++;
-	j->level = (uint8_t)min_u32(j->level + t->aborts, LOCK_LEVEL_MAX);
+	j->level = (uint8_t)min_u32(level_of(t) + t->aborts, LOCK_LEVEL_MAX);
 	*ret = j;
 	return STATUS_OK;
 }

@@ -19,8 +19,9 @@
 #define TXN_KEYS_MAX  1024u
 #define TXN_BYTES_MAX BODY_BYTES_MAX /* total size of the values written */
 
-/* That limit once all nodes run release 0.3.0 or later, if they have the space. */
-#define TXN_VALUES_BYTES_MAX (8 * TXN_BYTES_MAX)
+/* The limits of a transaction with `is_bulk`, if the cluster has the space. */
+#define TXN_BULK_KEYS_MAX  100000u
+#define TXN_BULK_BYTES_MAX (LOCK_VALUE_RECORDS_MAX * BODY_BYTES_MAX)
 
 /* How a transaction uses a key. */
 #define TXN_STAT  0x01u /* reads whether it exists, its version and its TTL */
@@ -98,6 +99,8 @@ struct txn {
 	 */
 	enum status (*decide)(struct txn *t);
 	bool has_lease;	     /* two records of a lease do not count against TXN_KEYS_MAX */
+	bool is_bulk;	     /* it may have up to TXN_BULK_KEYS_MAX keys */
+	bool decides_first;  /* it takes locks only after `decide` has accepted a snapshot */
 	bool uses_reserve;   /* it enlarges no key, and runs in a full cluster too; see reserve.h */
 	bool wants_hold;     /* a conflict is likely, so the first read is made under a hold */
 	bool skips_versions; /* `written` may stay zero, and a tentative version means nothing */
@@ -129,7 +132,7 @@ struct txn {
 	uint32_t conflicts; /* rounds in which a lock was refused or a hold was needed */
 };
 
-/* Returns the size of the largest record for this many writes, with these total sizes. */
+/* Returns the size of the keys' or the values' records, whichever is larger, for these totals. */
 uint32_t txn_record_bytes(uint32_t writes, uint32_t key_bytes, uint32_t value_bytes);
 
 /* Reports the end of a transaction. */
@@ -139,6 +142,7 @@ struct txn_client_config {
 	struct client_core *core;
 	uint32_t ops_max;     /* operations of the core that are reserved for transactions */
 	uint32_t split_bytes; /* larger sets of values get their own record; 0 for the default */
+	uint32_t list_items;  /* for tests: more writes than this go into lists of that length */
 	bool sequenced;	      /* use the cluster's sequencer if it has one */
 	uint64_t (*unix_ms)(
 		void);	/* optional; for the TTL of a write that is read from its record */

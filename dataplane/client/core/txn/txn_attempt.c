@@ -4,10 +4,10 @@
 
 #define HOLDS_PER_JOB 4u /* a client that is always slower than a hold needs locks */
 
-/* If it relies on an absent key or the cluster is full, it locks only after deciding to write. */
+/* If it relies on an absent key or space is short, it locks only after deciding to write. */
 static bool starts_as_snapshot(const struct txn_job *j)
 {
-	return j->read_only || j->txn->proves_absence || j->keeps_charge;
+	return j->read_only || j->txn->proves_absence || j->txn->decides_first || j->keeps_charge;
 }
 
 static uint32_t facts_of(struct txn_job *j)
@@ -117,7 +117,7 @@ void txn_attempt(struct txn_job *j)
 		j->items[i].lock = ITEM_FREE;
 	j->id = 0;
 	j->locked = j->tries = 0;
-	j->split = 0;
+	j->split = j->list_count = 0;
 	j->retries = false;
 	if (starts_as_snapshot(j))
 		j->routing.facts =

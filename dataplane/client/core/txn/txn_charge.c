@@ -46,7 +46,7 @@ bool txn_charge_admits(struct txn_job *j)
 {
 	if (!may_grow(j))
 		return true;
-	j->split = 0; /* no record of values has been stored */
+	j->split = j->list_count = 0; /* no such record has been stored */
 	if (measure(j, TXN_PUT) || measure(j, TXN_DELETE))
 		txn_read(j);
 	else

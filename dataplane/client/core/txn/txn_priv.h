@@ -14,6 +14,7 @@
  *   txn_sequenced.c  commits through the sequencer instead
  *   txn_charge.c   decides whether a full cluster may admit the writes
  *   txn_record.c   encodes the record
+ *   txn_lists.c    encodes the writes that do not fit the main record
  *   txn_resolve.c  finishes the transactions of other clients
  *   txn_combine.c  queues and combines the jobs that need the same keys
  *   txn_consult.c  reads a key past another transaction's lock
@@ -52,7 +53,7 @@ struct txn_item {
 	bool has_grown;	     /* its buffer was enlarged in this read */
 	bool in_batch;	     /* a multi-get reads it in this phase */
 	bool needs_get;	     /* a multi-get has failed to read it */
-	uint16_t batch_next; /* the next item of its batch */
+	uint32_t batch_next; /* the next item of its batch */
 	uint16_t bucket;     /* of its claim */
 	uint16_t carried;    /* its index among the keys of the job's carrier */
 	uint64_t lock_version;
@@ -62,8 +63,8 @@ struct txn_item {
 
 /* The items of one multi-get. */
 struct txn_batch {
-	uint16_t first, last, count;
-	uint16_t request_bytes;
+	uint32_t first, last;
+	uint16_t count, request_bytes;
 	struct client_many response;
 };
 
@@ -179,7 +180,9 @@ struct txn_job {
 	bool keeps_charge;	     /* the cluster has refused an earlier attempt with NO_SPACE */
 	bool retries;		     /* another attempt follows the cleanup */
 	uint8_t split;		     /* number of separate records that hold the values */
+	uint8_t list_count;	     /* number of lists, which then hold the writes */
 	struct txn_buffer record[2]; /* the main record, and those values */
+	struct txn_buffer lists;     /* one after the other */
 	struct txn_buffer part; /* the record being fetched, or the keys after an early report */
 	txn_fetched *fetched;
 
@@ -399,10 +402,44 @@ void txn_release_reported(struct txn_job *j);
 /* Builds j->record from the items' writes, and points those at the copied values. */
 enum status txn_record_encode(struct txn_job *j);
 
-/* Returns the number of records of values that a main record refers to. */
-uint8_t txn_record_split(const struct txn_buffer *record);
+/* Sets j->split and j->list_count from the main record. */
+void txn_record_count(struct txn_job *j);
 
-/* Reads the records of the committed transaction j->id, and builds the items from them. */
+/* A phase addresses the records by index: the main one, those of values, and then the lists. */
+static inline uint32_t txn_record_end(const struct txn_job *j)
+{
+	return 1u + j->split + j->list_count;
+}
+
+static inline enum lock_record txn_record_at(const struct txn_job *j, uint32_t index)
+{
+	return index <= j->split ? index : LOCK_RECORD_LISTS + (index - j->split - 1);
+}
+
+/* Returns the contents of a record. *ret_earlier is the size of those that are stored before it. */
+struct txn_buffer txn_record_contents(const struct txn_job *j, uint32_t index,
+				      uint32_t *ret_earlier);
+
+/* Converts between an item and the TXN_RECORD_ITEM_BYTES that describe its write. */
+void txn_record_put_item(const struct txn_item *item, uint8_t *out);
+struct txn_item txn_record_get_item(const uint8_t *in);
+
+/* Returns the error for a write that a node would refuse, or STATUS_OK. */
+enum status txn_record_check(const struct txn_item *item);
+
+/* txn_lists.c. Builds j->lists from the items' writes. Returns false without memory. */
+bool txn_lists_encode(struct txn_job *j);
+
+/* Builds the items from j->lists and the values. Returns like txn_record_decode. */
+enum status txn_lists_decode(struct txn_job *j);
+
+/* Returns one of the lists that txn_lists_encode has built. */
+struct txn_buffer txn_lists_get(const struct txn_job *j, uint32_t index);
+
+/*
+ * Reads the records of the committed transaction j->id, and builds the items from them. A job that
+ * reads past a lock needs only one item, so it gets STATUS_TOO_LARGE if there are lists.
+ */
 void txn_fetch_records(struct txn_job *j, txn_fetched *fetched);
 
 /*

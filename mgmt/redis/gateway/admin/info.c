@@ -208,8 +208,6 @@ static void consensus(const struct connection *c, struct buffer *out)
 	number(out, "store_transactions", TOTAL(g, executor.count.transactions));
 	number(out, "store_snapshots", TOTAL(g, executor.count.snapshots));
 	number(out, "store_transaction_turns", 0); /* kept for existing parsers */
-	number(out, "split_commands", TOTAL(g, count.split));
-	number(out, "split_chunks", TOTAL(g, count.chunks));
 	number(out, "direct_reads", TOTAL(g, count.direct[BACKEND_DIRECT_OK]));
 	number(out, "direct_fallbacks_changing", TOTAL(g, count.direct[BACKEND_DIRECT_CHANGING]));
 	number(out, "direct_fallbacks_unsupported",

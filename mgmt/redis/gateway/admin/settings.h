@@ -17,10 +17,6 @@ struct settings {
 	uint64_t timeout_ms, script_ms;
 	uint64_t connections_max, commands_max;
 	uint64_t query_bytes, output_bytes, memory_bytes;
-	bool strict;  /* pipeline = "strict" */
-	bool by_key;  /* pipeline = "by-key" */
-	bool atomic;  /* exec = "atomic" */
-	bool one_key; /* exec = "one-key" */
 	bool cluster_mode;
 	uint8_t cluster_masters;
 	uint64_t port;

@@ -31,13 +31,11 @@ struct chunk {
 	struct commands commands;
 	struct task task;
 	bool has_script;
-	bool may_grow; /* a command may add data */
 
 	/* Results. */
 	uint32_t ran;	  /* number of leading commands that ran; an EXEC's chunk runs completely */
 	bool is_outdated; /* a watched key has changed, so no command ran */
 	struct reply results; /* of an EXEC's data commands */
-	enum outcome refusal; /* as passed to chunk_start() */
 
 	/* Private. */
 	struct scope scope;
@@ -55,16 +53,14 @@ void chunk_init(struct chunk *c, struct connection *connection);
 void chunk_clear(struct chunk *c);
 
 /*
- * Fill the chunk with as many leading commands as fit in a task, which may be none. With `one_key`,
- * only a chunk of one command may have several keys. An EXEC's chunk includes the watched keys.
+ * Fill the chunk with an EXEC and its watched keys, or with the leading commands of a pipeline that
+ * fit in a group (store/task.h). It has at least the first. With `one_key`, only a chunk of one
+ * command may have several keys. Returns false if the chunk does not fit in a transaction.
  */
-void chunk_plan(struct chunk *c, struct commands from, bool one_key);
+bool chunk_plan(struct chunk *c, struct commands from, bool one_key);
 
-/*
- * Run the chunk and call `done`, possibly before this returns. `refusal` is OUTCOME_OK, or the
- * reason why the chunk has to run without a transaction (store/stepwise.h).
- */
-void chunk_start(struct chunk *c, enum outcome refusal);
+/* Run the chunk and call `done`, possibly before this returns. */
+void chunk_start(struct chunk *c);
 
 /*
  * Give the next data command that ran its reply. Returns the channels and messages that it has

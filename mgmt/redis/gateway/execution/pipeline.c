@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "mgmt/redis/gateway/execution/pipeline.h"
 
-#include "mgmt/redis/gateway/execution/fanout.h"
+#include "mgmt/redis/gateway/execution/direct.h"
 #include "mgmt/redis/gateway/execution/sequence.h"
 #include "mgmt/redis/gateway/gateway.h"
 
@@ -26,15 +26,6 @@ static bool share_queue(const struct request *a, const struct request *b)
 	       layout_same_key(request_key(a, 0), request_key(b, 0));
 }
 
-static enum pipeline_lane lane_of(const struct request *r)
-{
-	bool reads = is_read(r);
-
-	if (is_queued(r))
-		return reads || r->gateway->settings.by_key ? PIPELINE_QUEUES : PIPELINE_ALONE;
-	return reads && r->key_count <= FANOUT_WINDOW ? PIPELINE_SNAPSHOTS : PIPELINE_ALONE;
-}
-
 static size_t unread_bytes(const struct connection *c)
 {
 	return c->owner && c->unread_bytes ? c->unread_bytes(c->owner) : 0;
@@ -50,14 +41,13 @@ void pipeline_note_failure(const struct request *r)
 	struct connection *c = r->connection;
 	const struct gateway *g = c->gateway;
 
-	/* Only a missing write breaks the order, and "by-key" promises no order between keys. */
-	if (!outcome_is_timeout(r->outcome) || !may_write(r) || g->settings.by_key)
+	if (!outcome_is_timeout(r->outcome) || !may_write(r)) /* the order is intact */
 		return;
 	/* A write that was refused because of the break must not prolong it. */
 	if (r->outcome == OUTCOME_SKIPPED && c->pipeline.is_broken)
 		return;
 	c->pipeline.is_broken = true;
-	c->pipeline.skips_waiting = true;
+	c->pipeline.skips_waiting = c->pipeline.waiting != NULL;
 	c->pipeline.broken_bytes = c->received_bytes + unread_bytes(c);
 	c->pipeline.broken_ns = g->alarms.now_ns;
 }
@@ -80,33 +70,11 @@ bool pipeline_skips(const struct request *r)
 	       (command_writes(r->command) || r->command->serve == pubsub_publish);
 }
 
-/* Return true if r is the oldest request, or can overlap with those that have started. */
-static bool enters_lane(const struct request *r, enum pipeline_lane lane)
-{
-	struct connection *c = r->connection;
-
-	if (c->first != r && (lane == PIPELINE_ALONE || lane != c->pipeline.lane))
-		return false;
-	c->pipeline.lane = lane;
-	return true;
-}
-
 void pipeline_add(struct request *r)
 {
-	struct connection *c = r->connection;
-	struct pipeline *p = &c->pipeline;
-	enum pipeline_lane lane = lane_of(r);
+	struct pipeline *p = &r->connection->pipeline;
 
-	if (p->waiting) /* requests start in their order of arrival */
-		return;
-	/* A key's queue keeps its jobs in order, so writes to one key may overlap. */
-	p->one_queue =
-		c->first == r ? lane == PIPELINE_QUEUES : p->one_queue && share_queue(c->first, r);
-	if (p->one_queue && lane == PIPELINE_ALONE)
-		p->lane = lane;
-	if ((lane != PIPELINE_ALONE && enters_lane(r, lane)) || p->one_queue)
-		request_begin(r);
-	else
+	if (!p->waiting && !direct_read(r))
 		p->waiting = r;
 }
 
@@ -121,13 +89,26 @@ static struct request *take(struct pipeline *p, uint32_t count)
 	return first;
 }
 
+/* Return how many reads should run as a snapshot, or 0 if one key's queue can order them. */
+static uint32_t snapshot_size(const struct request *first)
+{
+	uint32_t count = 1;
+	bool has_one_queue = true;
+
+	for (const struct request *r = first->next; r && !r->done && is_read(r); r = r->next) {
+		has_one_queue &= share_queue(first, r);
+		count++;
+	}
+	return has_one_queue ? 0 : count;
+}
+
 /* Return how many requests should run as a sequence, or 0 if the key queues are faster. */
 static uint32_t group_size(const struct request *first)
 {
 	uint32_t count = 1, size = 0, read_keys = 0, steps = is_queued(first) ? 1 : STEPS_MAX + 1;
 
 	if (is_read(first))
-		return 0;
+		return snapshot_size(first);
 	for (const struct request *last = first, *r = first->next;
 	     r && !r->done && read_keys <= READ_KEYS_MAX; r = r->next) {
 		count++;
@@ -164,23 +145,15 @@ static void start_group(struct pipeline *p)
 	}
 }
 
-/* Start reads that keep changing lanes as one snapshot. Returns false if there are none. */
-static bool start_mixed_reads(struct pipeline *p)
+/* Returns false if the first waiting request cannot be read directly. */
+static bool read_directly(struct pipeline *p)
 {
-	enum pipeline_lane lane = p->lane;
-	uint32_t count = 0, changes = 0;
+	struct request *r = take(p, 1);
 
-	for (const struct request *r = p->waiting; r && !r->done && is_read(r); r = r->next) {
-		if (lane_of(r) != lane)
-			changes++;
-		lane = lane_of(r);
-		count++;
-	}
-	if (changes < 2)
-		return false;
-	p->lane = PIPELINE_ALONE;
-	sequence_begin(take(p, count), count);
-	return true;
+	if (direct_read(r))
+		return true;
+	p->waiting = r;
+	return false;
 }
 
 void pipeline_run(struct connection *c)
@@ -193,10 +166,7 @@ void pipeline_run(struct connection *c)
 	p->skips_waiting = false;
 	if (p->is_broken && has_recovered(c))
 		p->is_broken = false;
-	while (p->waiting && enters_lane(p->waiting, lane_of(p->waiting))) {
-		if (p->lane == PIPELINE_ALONE)
+	while (p->waiting && p->waiting == c->first)
+		if (!read_directly(p))
 			start_group(p);
-		else if (c->first != p->waiting || !start_mixed_reads(p))
-			request_begin(take(p, 1));
-	}
 }

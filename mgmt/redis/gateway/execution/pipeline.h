@@ -2,10 +2,9 @@
 /*
  * pipeline.h: decides when a connection's admitted data commands start.
  *
- * Consecutive reads run concurrently, in order for each key. A write waits for all earlier
- * commands, and later commands wait for it. Writes that are waiting commit together (sequence.h),
- * including a few reads between them. With [redis] pipeline = "by-key", single-key writes are
- * treated as reads.
+ * A command starts when all earlier ones have finished, so commands take effect in their order.
+ * Those that are waiting by then start as a group (sequence.h): consecutive reads as one snapshot,
+ * and writes as one commit, including a few reads between them.
  *
  * A write that timed out is missing, or may take effect later. The writes behind it are therefore
  * refused: all that have been received, and those that follow without a gap for one more timeout.
@@ -15,21 +14,16 @@
 
 #include "mgmt/redis/gateway/request.h"
 
-/* Commands may overlap if one mechanism orders them by key: the key queues or the executor. */
-enum pipeline_lane { PIPELINE_ALONE, PIPELINE_QUEUES, PIPELINE_SNAPSHOTS };
-
 /* A zeroed pipeline is empty. */
 struct pipeline {
 	struct request *waiting; /* the first request in flight that has not started, or NULL */
-	enum pipeline_lane lane; /* of the requests before it */
-	bool one_queue;		 /* all requests in flight are in the same key's queue */
 
 	bool is_broken;			  /* a write has timed out */
 	bool skips_waiting;		  /* the requests that were waiting then have yet to fail */
 	uint64_t broken_ns, broken_bytes; /* when it did, and how much input had arrived */
 };
 
-/* Start the connection's newest request, or leave it to pipeline_run(). */
+/* Serve the connection's newest request directly, or leave it to pipeline_run(). */
 void pipeline_add(struct request *r);
 
 /* Start the waiting requests whose turn has come. */

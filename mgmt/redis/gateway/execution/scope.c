@@ -36,6 +36,7 @@ static struct scope_key *attach(struct scope *s, struct task_key *k)
 void scope_init(struct scope *s, struct task *t, uint64_t random)
 {
 	*s = (struct scope) { .task = t, .random = random, .messages.account = t->account };
+	s->keys_max = min_u32(task_key_count(t) + SCOPE_UNDECLARED_MAX, TASK_KEYS_MAX);
 	for (struct task_key *k = t->keys; k; k = k->next)
 		attach(s, k)->is_declared = true;
 }
@@ -182,7 +183,7 @@ struct item *scope_item(struct scope *s, struct key key, bool writes)
 {
 	struct task_key *k = task_find(s->task, key);
 
-	if (!task_has_memory(s->task) || (!k && task_key_count(s->task) == TASK_KEYS_MAX)) {
+	if (!task_has_memory(s->task) || (!k && task_key_count(s->task) == s->keys_max)) {
 		s->is_overfull = true;
 		s->is_incomplete |=
 			!k && has_unused_key(s, true); /* a false guess filled the task */
@@ -380,7 +381,7 @@ static void prefetch_around(struct scope *s, struct buffer *names, uint32_t coun
 static void prefetch(struct scope *s)
 {
 	const struct request *r = s->request;
-	uint32_t count = min_u32(2 * task_key_count(s->task) - 1, TASK_KEYS_MAX);
+	uint32_t count = min_u32(2 * task_key_count(s->task) - 1, s->keys_max);
 	struct buffer names = { 0 };
 
 	for (uint32_t i = command_key_at(r->command, r->key_count); i < r->argc; i++)

@@ -12,10 +12,13 @@
 #include "mgmt/redis/gateway/request.h"
 #include "mgmt/redis/store/task.h"
 
+#define SCOPE_UNDECLARED_MAX TASK_GROUP_KEYS_MAX /* keys that the scripts of a task may add */
+
 struct scope {
 	struct task *task;
 	struct request *request;
-	uint32_t starts; /* of the task, not counting the first */
+	uint32_t starts;   /* of the task, not counting the first */
+	uint32_t keys_max; /* of the task */
 	struct user *user;
 	int64_t now_us;
 	bool uses_time, is_time_frozen;
@@ -24,9 +27,8 @@ struct scope {
 	bool needs_census, has_census; /* the owner refreshes the subscriber counts once */
 
 	/* Set by the owner. */
-	uint64_t cpu_ns;      /* limit for each script, and for the work before a script starts */
-	bool is_trial;	      /* cpu_ns is reduced (throttle.h) */
-	enum outcome refusal; /* if not OK, the reason why this run is not atomic */
+	uint64_t cpu_ns; /* limit for each script, and for the work before a script starts */
+	bool is_trial;	 /* cpu_ns is reduced (throttle.h) */
 
 	/* The current run. */
 	enum outcome failure;	 /* a script may set this to undo and fail the whole run */

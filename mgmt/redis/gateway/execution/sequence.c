@@ -2,7 +2,6 @@
 #include "mgmt/redis/gateway/execution/sequence.h"
 
 #include "mgmt/redis/gateway/execution/chunk.h"
-#include "mgmt/redis/gateway/execution/fanout.h"
 #include "mgmt/redis/gateway/gateway.h"
 
 #define PUBLISH_WINDOW 256u
@@ -17,7 +16,6 @@ struct sequence {
 	uint32_t unreported;  /* commands of the last chunk */
 	enum outcome outcome; /* of the last chunk */
 	enum outcome failure; /* if not OK, no further chunk starts */
-	uint32_t pieces;      /* atomic steps of the EXEC, or of the current request */
 	uint32_t pending;     /* chunks and commands in flight */
 	bool runs;
 
@@ -28,28 +26,12 @@ struct sequence {
 
 static void resume(struct sequence *s);
 
-static struct gateway *gateway_of(const struct sequence *s)
-{
-	return s->rest.connection->gateway;
-}
-
-static void count_pieces(struct sequence *s)
-{
-	if (s->pieces > 1) {
-		gateway_of(s)->count.split++;
-		gateway_of(s)->split_ns = gateway_of(s)->alarms.now_ns;
-		gateway_of(s)->count.chunks += s->pieces;
-	}
-	s->pieces = 0;
-}
-
 /* ---- reporting ---- */
 
 static void command_ended(struct request *r)
 {
 	struct sequence *s = r->owner;
 
-	s->pieces += r->pieces;
 	if (s->exec) {
 		/* Gateway commands do not report their effects, so assume that they had one. */
 		s->exec->changed |= r->changed || (r->command->serve && r->outcome == OUTCOME_OK);
@@ -62,7 +44,6 @@ static void command_ended(struct request *r)
 
 		if (outcome_is_timeout(r->outcome) && !is_confined)
 			s->failure = OUTCOME_SKIPPED;
-		count_pieces(s);
 		s->ended(r);
 	}
 	s->pending--;
@@ -150,29 +131,6 @@ static void fail(struct sequence *s, enum outcome outcome)
 		s->failure = outcome;
 }
 
-static bool must_be_atomic(const struct sequence *s)
-{
-	return gateway_of(s)->settings.atomic ||
-	       (s->exec && s->rest.connection->transaction.watched);
-}
-
-static const struct command *next_command(const struct sequence *s)
-{
-	struct commands rest = s->rest;
-	struct request *r = chunk_take_command(&rest);
-	const struct command *command = r->command;
-
-	if (s->exec)
-		request_free(r);
-	return command;
-}
-
-static void start_chunk(struct sequence *s, enum outcome refusal)
-{
-	s->pending++;
-	chunk_start(&s->chunk, refusal);
-}
-
 /* Make the next chunk smaller than the one that was refused. */
 static void shrink(struct sequence *s, enum outcome refusal)
 {
@@ -182,36 +140,17 @@ static void shrink(struct sequence *s, enum outcome refusal)
 		s->one_key = true;
 }
 
-/* Continue after the cluster has refused the transaction of an EXEC or of a single command. */
-static void split(struct sequence *s, enum outcome refusal)
-{
-	const struct chunk *c = &s->chunk;
-	bool needs_space = refusal == OUTCOME_FULL && c->may_grow;
-
-	if (c->commands.count > 1 && !needs_space)
-		shrink(s, refusal);
-	else if ((next_command(s)->flags & COMMAND_FANOUT) && !needs_space)
-		fanout_begin(take(s), refusal != OUTCOME_OVER_LIMIT);
-	else if ((refusal == OUTCOME_OVER_LIMIT && c->has_script) ||
-		 (needs_space && c->task.value_bytes > 0))
-		fail(s, refusal);
-	else
-		start_chunk(s, refusal);
-}
-
 static void refused(struct sequence *s, enum outcome refusal)
 {
-	const struct chunk *c = &s->chunk;
-	bool was_transaction = task_key_count(&c->task) > 1 && c->refusal == OUTCOME_OK;
+	const struct task *t = &s->chunk.task;
 
-	if (was_transaction && refusal == OUTCOME_TOO_LARGE)
+	if (refusal == OUTCOME_TOO_LARGE && task_key_count(t) > 1)
 		refusal = OUTCOME_OVER_LIMIT;
-	if (!s->exec && c->commands.count > 1) /* a pipeline need not be atomic */
+	if (!s->exec && s->chunk.commands.count > 1) /* a pipeline need not be atomic */
 		shrink(s, refusal);
-	else if (was_transaction && !must_be_atomic(s))
-		split(s, refusal);
 	else
-		fail(s, refusal);
+		fail(s,
+		     refusal == OUTCOME_FULL && task_is_bulk(t) ? OUTCOME_FULL_FOR_BULK : refusal);
 }
 
 static void committed(struct sequence *s)
@@ -224,7 +163,6 @@ static void committed(struct sequence *s)
 		s->limit = 2 * max_u32(c->ran, 1);
 	else if (c->ran == s->limit) /* slowly, because a larger chunk was refused */
 		s->limit += s->limit / 8 + 1;
-	s->pieces += min_u32(task_key_count(&c->task), c->refusal == OUTCOME_OK ? 1 : UINT32_MAX);
 	if (!s->exec)
 		return;
 	s->exec->changed |= c->task.wrote;
@@ -257,19 +195,12 @@ static void begin_chunk(struct sequence *s)
 	struct commands next = s->rest;
 
 	next.count = min_u32(next.count, s->limit);
-	chunk_plan(&s->chunk, next, s->one_key);
-	uint32_t count = s->chunk.commands.count;
-
-	if (must_be_atomic(s) && count < (s->exec ? s->rest.count : 1)) {
+	if (!chunk_plan(&s->chunk, next, s->one_key)) {
 		fail(s, OUTCOME_OVER_LIMIT);
-	} else if (count > 0 || s->rest.count == 0) {
-		start_chunk(s, OUTCOME_OK);
-	} else if (next_command(s)->flags & COMMAND_FANOUT) {
-		fanout_begin(take(s), false);
-	} else { /* it scans a database */
-		s->pieces++;
-		request_begin(take(s));
+		return;
 	}
+	s->pending++;
+	chunk_start(&s->chunk);
 }
 
 /* ---- the sequence ---- */
@@ -280,7 +211,6 @@ static void finish(struct sequence *s)
 	struct request *exec = s->exec;
 	enum outcome failure = s->failure;
 
-	count_pieces(s);
 	chunk_clear(&s->chunk);
 	buffer_release(&c->account, s, sizeof(*s));
 	if (!exec)

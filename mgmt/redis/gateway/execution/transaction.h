@@ -9,8 +9,8 @@ struct watched_key {
 	struct watched_key *next;
 	struct key key;
 	struct cairn_version version; /* zeros if the key was absent */
-	struct absence absence;	 /* likewise zeros if it existed, or if no node proves absence */
-	struct request *request; /* the WATCH, until the version is known */
+	struct absence absence;	      /* zeros if it existed */
+	struct request *request;      /* the WATCH, until the version is known */
 	struct job job;
 	struct task task; /* reads an absent key again, with the proof */
 	uint8_t text[];

@@ -36,6 +36,7 @@ struct txn_consult {
 	const uint8_t *body;	/* the result's value if it is large */
 	struct client_many excerpt;
 	struct excerpt_ticket ticket;
+	uint8_t list; /* counted from 1: the list that it searches for the key; else 0 */
 	uint16_t key_bytes;
 	uint8_t key[KEY_BYTES_MAX];
 };
@@ -234,7 +235,7 @@ static void read_value(struct txn_job *j)
 	txn_run(j, &value_phase, 0, 1);
 }
 
-/* ---- reading an excerpt of another client's records ------------------------------------------ */
+/* ---- reading an excerpt of the records ------------------------------------------------------- */
 
 static uint32_t add_to_list(uint8_t *list, uint32_t at, const void *data, uint16_t bytes)
 {
@@ -250,7 +251,10 @@ static bool excerpt_request(struct txn_job *j, uint32_t index, struct client_op 
 	uint8_t *list = j->client->key_list;
 
 	(void)index;
-	txn_op_record(j, excerpt_record(&q->ticket), op);
+	if (j->count == 0 && q->list != 0)
+		txn_op_record(j, LOCK_RECORD_LISTS + q->list - 1u, op);
+	else
+		txn_op_record(j, excerpt_record(&q->ticket), op);
 	q->excerpt = (struct client_many) { .data = j->part.data, .bytes_max = j->part.bytes };
 	op->type = WIRE_GET;
 	op->many = &q->excerpt;
@@ -296,28 +300,56 @@ static bool take_bytes(struct txn_job *j, const uint8_t *in, uint32_t bytes)
 	return true;
 }
 
-static void excerpt_finish(struct txn_job *j)
+/* Returns true if the response shows that the key's item can only be in a later list. */
+static bool is_in_later_list(struct txn_job *j, const uint8_t *in, uint32_t bytes)
 {
 	const struct txn_consult *q = j->consult;
+
+	if (q->list == 0 && bytes == EXCERPT_LISTS_BYTES) {
+		j->list_count = (uint8_t)min_u32(in[0], LOCK_LISTS_MAX);
+		return j->list_count != 0;
+	}
+	return q->list != 0 && q->list < j->list_count &&
+	       bytes == TXN_RECORD_ITEM_BYTES + sizeof(q->ticket) && in[0] == TXN_UNCHANGED;
+}
+
+static void excerpt_finish(struct txn_job *j)
+{
+	struct txn_consult *q = j->consult;
 	const uint8_t *in = q->excerpt.data + GET_MANY_HEAD_BYTES;
 	uint32_t bytes = q->excerpt.bytes - min_u32(q->excerpt.bytes, GET_MANY_HEAD_BYTES);
 
-	if (j->error != STATUS_OK || !(j->count == 0 ? take_item : take_bytes)(j, in, bytes))
-		fail(j, j->error);
-	else if (q->ticket.offset != q->ticket.end)
+	if (j->error == STATUS_OK && j->count == 0 && is_in_later_list(j, in, bytes)) {
+		q->list++;
 		txn_run(j, j->phase, 0, 1);
-	else
+	} else if (j->error != STATUS_OK ||
+		   !(j->count == 0 ? take_item : take_bytes)(j, in, bytes)) {
+		fail(j, j->error);
+	} else if (q->ticket.offset != q->ticket.end) {
+		txn_run(j, j->phase, 0, 1);
+	} else {
 		read_value(j);
+	}
 }
 
 static const struct txn_phase excerpt_phase = { excerpt_request, txn_note, excerpt_finish, false };
 
 /* ---- reading the record ---------------------------------------------------------------------- */
 
+static void read_excerpt(struct txn_job *j)
+{
+	if (txn_buffer_resize(&j->part, GET_MANY_BYTES_MAX))
+		txn_run(j, &excerpt_phase, 0, 1);
+	else
+		fail(j, STATUS_BUSY);
+}
+
 static void fetched(struct txn_job *j, enum status status)
 {
 	if (status == STATUS_OK)
 		read_value(j);
+	else if (status == STATUS_TOO_LARGE)
+		read_excerpt(j);
 	else
 		fail(j, status);
 }
@@ -329,10 +361,8 @@ static void read_write(struct txn_job *j)
 
 	if (principal == 0 || principal == lock_owner(j->id))
 		txn_fetch_records(j, fetched);
-	else if (txn_buffer_resize(&j->part, GET_MANY_BYTES_MAX))
-		txn_run(j, &excerpt_phase, 0, 1);
 	else
-		fail(j, STATUS_BUSY);
+		read_excerpt(j);
 }
 
 /* Returns the lock that a query has found. Its holder is 0 if there is none. */

@@ -53,7 +53,7 @@ static const struct txn_phase yield_phase = { yield_request, yield_result, yield
 static void declare_record(const struct txn_job *j, struct client_op *op)
 {
 	if (j->txn && j->txn->record_bytes > ENTRY_BYTES_MAX)
-		op->expected.version = j->txn->record_bytes;
+		op->expected.version = min_u32(j->txn->record_bytes, BODY_BYTES_MAX);
 }
 
 static bool lock_request(struct txn_job *j, uint32_t index, struct client_op *op)

@@ -1,24 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/*
- * The value of a committed transaction's main record:
- *
- *   0  u8 format (1)   1  u8 number of separate records of values   2  u16 number of writes
- *
- * One item follows for each write:
- *
- *   0  u8 enum txn_change   1  u8 enum edit_timing   2  u16 key bytes   4  u32 value bytes
- *   8  u64 ms   16  the key, and the value unless there are records of values
- *
- * The records of values hold their concatenation, cut into parts of BODY_BYTES_MAX.
- */
+/* Encodes and decodes a committed transaction's records (replication/core/txn/record.h). */
 #include <stdlib.h>
 
 #include "dataplane/client/core/txn/txn_priv.h"
-#include "replication/core/txn/excerpt.h"
+#include "replication/core/txn/record.h"
 
-#define FORMAT	     1u
 #define HEADER_BYTES TXN_RECORD_HEAD_BYTES
 #define ITEM_BYTES   TXN_RECORD_ITEM_BYTES
+
+#define SPLIT_MAX 8u /* records of values with TXN_RECORD_ITEMS */
 
 _Static_assert(TXN_ITEMS_MAX <= TXN_RECORD_ITEMS_MAX, "a node finds every item");
 
@@ -39,7 +29,7 @@ uint32_t txn_unlock_bytes(const struct txn_item *item)
 }
 
 /* A committed write must not fail, so everything that a node would refuse is checked here. */
-static enum status check_write(const struct txn_item *item)
+enum status txn_record_check(const struct txn_item *item)
 {
 	const struct txn_write *w = &item->write;
 
@@ -52,66 +42,115 @@ static enum status check_write(const struct txn_item *item)
 	return STATUS_OK;
 }
 
+void txn_record_put_item(const struct txn_item *item, uint8_t *out)
+{
+	out[0] = item->write.change;
+	out[1] = item->write.timing;
+	store_u16(out + 2, item->key_bytes);
+	store_u32(out + 4, item->write.value_bytes);
+	store_u64(out + 8, item->write.ms);
+}
+
+struct txn_item txn_record_get_item(const uint8_t *in)
+{
+	return (struct txn_item) { .lock = ITEM_UNSURE,
+				   .key_bytes = load_u16(in + 2),
+				   .write = { .change = in[0],
+					      .timing = in[1],
+					      .value_bytes = load_u32(in + 4),
+					      .ms = load_u64(in + 8) } };
+}
+
+/* Copies the values into the records, and the items too unless there are lists. */
 static void encode_items(struct txn_job *j)
 {
-	uint8_t *header = j->record[LOCK_RECORD_MAIN].data, *out = header + HEADER_BYTES;
+	uint8_t *out = j->record[LOCK_RECORD_MAIN].data + HEADER_BYTES;
 	uint8_t *values = j->record[LOCK_RECORD_VALUES].data;
 	uint8_t **value = j->split ? &values : &out;
-	uint16_t count = 0;
 
 	for (struct txn_item *item = j->items; item < j->items + j->count; item++) {
 		struct txn_write *w = &item->write;
 
 		if (w->change == TXN_UNCHANGED)
 			continue;
-		out[0] = w->change;
-		out[1] = w->timing;
-		store_u16(out + 2, item->key_bytes);
-		store_u32(out + 4, w->value_bytes);
-		store_u64(out + 8, w->ms);
-		memcpy(out + ITEM_BYTES, item->key, item->key_bytes);
-		out += ITEM_BYTES + item->key_bytes;
+		if (j->list_count == 0) {
+			txn_record_put_item(item, out);
+			memcpy(out + ITEM_BYTES, item->key, item->key_bytes);
+			out += ITEM_BYTES + item->key_bytes;
+		}
 		if (w->value_bytes != 0)
 			w->value = memcpy(*value, w->value, w->value_bytes);
 		*value += w->value_bytes;
-		count++;
 	}
-	header[0] = FORMAT;
-	header[1] = j->split;
-	store_u16(header + 2, count);
 }
 
 enum status txn_record_encode(struct txn_job *j)
 {
-	uint64_t bytes = HEADER_BYTES, values = 0;
+	const struct txn_client_config *config = &j->client->config;
+	struct txn_buffer *main = &j->record[LOCK_RECORD_MAIN];
+	uint64_t items = 0, values = 0;
+	uint32_t writes = 0;
 
 	for (const struct txn_item *item = j->items; item < j->items + j->count; item++) {
-		enum status status = check_write(item);
+		enum status status = txn_record_check(item);
 
 		if (status != STATUS_OK)
 			return status;
-		bytes += item->write.change != TXN_UNCHANGED ? ITEM_BYTES + item->key_bytes : 0;
+		if (item->write.change == TXN_UNCHANGED)
+			continue;
+		writes++;
+		items += ITEM_BYTES + item->key_bytes;
 		values += item->write.value_bytes;
 	}
-	if (values > TXN_VALUES_BYTES_MAX)
+	if (values > TXN_BULK_BYTES_MAX)
 		return STATUS_TOO_LARGE;
-	j->split = values > j->client->config.split_bytes
-			   ? (uint8_t)((values - 1) / BODY_BYTES_MAX + 1)
-			   : 0;
-	if (j->split && !txn_buffer_resize(&j->record[LOCK_RECORD_VALUES], (uint32_t)values))
+	const bool has_lists = writes > (config->list_items ? config->list_items : TXN_ITEMS_MAX) ||
+			       values > SPLIT_MAX * BODY_BYTES_MAX;
+	const bool is_split = values > (has_lists ? 0 : config->split_bytes);
+	const uint64_t bytes = HEADER_BYTES + (has_lists ? 0 : items) + (is_split ? 0 : values);
+
+	j->split = is_split ? (uint8_t)((values - 1) / BODY_BYTES_MAX + 1) : 0;
+	j->list_count = 0;
+	if ((is_split && !txn_buffer_resize(&j->record[LOCK_RECORD_VALUES], (uint32_t)values)) ||
+	    !txn_buffer_resize(main, (uint32_t)bytes) || (has_lists && !txn_lists_encode(j)))
 		return STATUS_BUSY;
-	if (!txn_buffer_resize(&j->record[LOCK_RECORD_MAIN],
-			       (uint32_t)(j->split ? bytes : bytes + values)))
-		return STATUS_BUSY;
+	main->data[0] = has_lists ? TXN_RECORD_LISTS : TXN_RECORD_ITEMS;
+	main->data[1] = j->split;
+	store_u16(main->data + 2, has_lists ? j->list_count : (uint16_t)writes);
 	encode_items(j);
 	return STATUS_OK;
 }
 
-uint8_t txn_record_split(const struct txn_buffer *record)
+struct txn_buffer txn_record_contents(const struct txn_job *j, uint32_t index,
+				      uint32_t *ret_earlier)
 {
-	uint32_t split = record->bytes >= HEADER_BYTES ? record->data[1] : 0;
+	const uint32_t value_bytes = j->split ? j->record[LOCK_RECORD_VALUES].bytes : 0;
+	struct txn_buffer list;
 
-	return (uint8_t)min_u32(split, TXN_VALUES_BYTES_MAX / BODY_BYTES_MAX);
+	if (index == LOCK_RECORD_MAIN) {
+		*ret_earlier = value_bytes + (j->list_count ? j->lists.bytes : 0);
+		return j->record[LOCK_RECORD_MAIN];
+	}
+	if (index <= j->split) {
+		*ret_earlier = (index - LOCK_RECORD_VALUES) * BODY_BYTES_MAX;
+		return (struct txn_buffer) { j->record[LOCK_RECORD_VALUES].data + *ret_earlier,
+					     min_u32(value_bytes - *ret_earlier, BODY_BYTES_MAX) };
+	}
+	list = txn_lists_get(j, index - j->split - 1);
+	*ret_earlier = value_bytes + (uint32_t)(list.data - j->lists.data);
+	return list;
+}
+
+void txn_record_count(struct txn_job *j)
+{
+	const struct txn_buffer *main = &j->record[LOCK_RECORD_MAIN];
+
+	j->split = j->list_count = 0;
+	if (main->bytes < HEADER_BYTES)
+		return;
+	j->split = (uint8_t)min_u32(main->data[1], LOCK_VALUE_RECORDS_MAX);
+	if (main->data[0] == TXN_RECORD_LISTS)
+		j->list_count = (uint8_t)min_u32(load_u16(main->data + 2), LOCK_LISTS_MAX);
 }
 
 /* Removes `bytes` from the start of `in` and returns them, or NULL if there are too few. */
@@ -128,8 +167,10 @@ enum status txn_record_decode(struct txn_job *j)
 {
 	struct txn_buffer in = j->record[LOCK_RECORD_MAIN], values = j->record[LOCK_RECORD_VALUES];
 	const uint8_t *header = consume(&in, HEADER_BYTES);
-	uint32_t count = header && header[0] == FORMAT ? load_u16(header + 2) : 0;
+	uint32_t count = header && header[0] == TXN_RECORD_ITEMS ? load_u16(header + 2) : 0;
 
+	if (j->list_count != 0)
+		return txn_lists_decode(j);
 	if (count == 0 || count > TXN_ITEMS_MAX)
 		return STATUS_BAD_REQUEST;
 	j->items = calloc(count, sizeof(*j->items));
@@ -141,15 +182,10 @@ enum status txn_record_decode(struct txn_job *j)
 
 		if (!at)
 			return STATUS_BAD_REQUEST;
-		item->lock = ITEM_UNSURE;
-		item->key_bytes = load_u16(at + 2);
+		*item = txn_record_get_item(at);
 		item->key = consume(&in, item->key_bytes);
-		item->write = (struct txn_write) { .change = at[0],
-						   .timing = at[1],
-						   .value_bytes = load_u32(at + 4),
-						   .ms = load_u64(at + 8) };
 		item->write.value = consume(j->split ? &values : &in, item->write.value_bytes);
-		if (!item->key || !item->write.value || check_write(item) != STATUS_OK)
+		if (!item->key || !item->write.value || txn_record_check(item) != STATUS_OK)
 			return STATUS_BAD_REQUEST;
 	}
 	return STATUS_OK;

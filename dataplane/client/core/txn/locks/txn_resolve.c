@@ -11,6 +11,10 @@
 
 #define JOBS_MAX 1024u
 
+/* The sweep reports the locks of a large transaction in one burst, and again only seconds later. */
+#define BURST_JOBS_MAX	4u
+#define BURST_LOCKS_MAX 32768u
+
 /* ---- releasing the reported keys ------------------------------------------------------------- */
 
 /* The main record may have been absent only because its creation was still in flight. */
@@ -58,7 +62,7 @@ void txn_release_reported(struct txn_job *j)
 
 static bool fetch_request(struct txn_job *j, uint32_t index, struct client_op *op)
 {
-	txn_op_record(j, (enum lock_record)index, op);
+	txn_op_record(j, txn_record_at(j, index), op);
 	op->type = WIRE_GET;
 	op->expected = (struct op_ts) { j->id, WIRE_READ_HELD };
 	op->body = j->part.data;
@@ -78,26 +82,33 @@ static bool append_part(struct txn_job *j, struct txn_buffer *to)
 	return true;
 }
 
+static struct txn_buffer *buffer_of(struct txn_job *j, uint32_t index)
+{
+	return index > j->split ? &j->lists : &j->record[index != LOCK_RECORD_MAIN];
+}
+
 static void fetch_result(struct txn_job *j, uint32_t index, const struct client_completion *done)
 {
 	j->conflict = done->status == STATUS_TOO_LARGE && done->number != 0;
 	if (done->status != STATUS_OK && !j->conflict)
 		txn_note(j, index, done);
 	else if (!txn_buffer_take(&j->part, done) ||
-		 (!j->conflict && !append_part(j, &j->record[index != LOCK_RECORD_MAIN])))
+		 (!j->conflict && !append_part(j, buffer_of(j, index))))
 		j->error = STATUS_BUSY;
 }
 
 static void fetch_finish(struct txn_job *j)
 {
-	j->split = txn_record_split(&j->record[LOCK_RECORD_MAIN]);
+	txn_record_count(j);
 	if (j->error == STATUS_CONFLICT || j->error == STATUS_NOT_FOUND)
 		j->fetched(j, STATUS_NOT_FOUND);
 	else if (j->error != STATUS_OK)
 		j->fetched(j, j->error == STATUS_DENIED ? STATUS_DENIED : STATUS_BUSY);
 	else if (j->conflict) /* the buffer has grown */
 		txn_run(j, j->phase, j->end - 1, j->end);
-	else if (j->end <= j->split)
+	else if (j->kind == JOB_CONSULT && j->list_count != 0)
+		j->fetched(j, STATUS_TOO_LARGE);
+	else if (j->end < txn_record_end(j))
 		txn_run(j, j->phase, j->end, j->end + 1);
 	else
 		j->fetched(j, txn_record_decode(j));
@@ -156,15 +167,24 @@ static void examine(struct txn_job *j)
 
 /* ---- reports --------------------------------------------------------------------------------- */
 
-static void add_report(struct txn_job *j, const struct abandoned_lock *lock)
+static bool is_reported(const struct txn_job *j, const struct abandoned_lock *lock)
 {
-	struct abandoned_lock *grown;
-
 	for (uint32_t i = 0; i < j->resolving.count; i++)
 		if (j->resolving.locks[i].key_bytes == lock->key_bytes &&
 		    memcmp(j->resolving.locks[i].key, lock->key, lock->key_bytes) == 0)
-			return;
-	if (j->resolving.count == TXN_KEYS_MAX)
+			return true;
+	return false;
+}
+
+/* `newer` is the number of jobs that have started after this one. */
+static void add_report(struct txn_job *j, const struct abandoned_lock *lock, uint64_t newer)
+{
+	const bool takes_burst = newer < BURST_JOBS_MAX && j->resolving.count < BURST_LOCKS_MAX;
+	struct abandoned_lock *grown;
+
+	if (j->committed && j->count > TXN_ITEMS_MAX) /* it unlocks the written keys anyway */
+		return;
+	if (j->resolving.count < TXN_KEYS_MAX ? is_reported(j, lock) : !takes_burst)
 		return;
 	grown = realloc(j->resolving.locks, (j->resolving.count + 1) * sizeof(*grown));
 	if (!grown)
@@ -182,7 +202,7 @@ void txn_resolve(struct txn_client *c, const struct abandoned_lock *lock, uint8_
 	c->now_ns = now_ns;
 	for (j = LIST_FIRST(&c->jobs); j; j = LIST_NEXT(j, all), jobs++) {
 		if (j->kind == JOB_RESOLVER && j->id == lock->holder) {
-			add_report(j, lock);
+			add_report(j, lock, jobs);
 			return;
 		}
 	}
@@ -192,7 +212,7 @@ void txn_resolve(struct txn_client *c, const struct abandoned_lock *lock, uint8_
 	if (!j)
 		return;
 	j->id = lock->holder;
-	add_report(j, lock);
+	add_report(j, lock, 0);
 	if (j->resolving.locks)
 		examine(j);
 	else
