@@ -367,6 +367,7 @@ unit_tests = [
   {'name': 'redis_connections', 'deps': redis_rig_dep},
   {'name': 'redis_keyspace', 'deps': redis_rig_dep},
   {'name': 'redis_atomic', 'deps': redis_rig_dep},
+  {'name': 'redis_glob', 'deps': redis_rig_dep},
   {'name': 'redis_services', 'deps': redis_rig_dep},
   {'name': 'redis_cluster', 'deps': redis_rig_dep},
   {'name': 'redis_confined', 'deps': redis_rig_dep},

@@ -9,8 +9,6 @@
 
 #include "replication/core/number.h"
 
-#define MATCH_STEPS 32u /* matching budget per byte of pattern and text */
-
 _Static_assert(TEXT_INTEGER_BYTES == NUMBER_BYTES_MAX, "the store's numbers");
 
 bool text_is(struct text t, const char *word)
@@ -67,78 +65,6 @@ struct text text_of_hex(const uint8_t *data, size_t bytes, uint8_t *buf)
 	for (size_t i = 0; i < 2 * bytes; i++)
 		buf[i] = (uint8_t) "0123456789abcdef"[i % 2 ? data[i / 2] & 15 : data[i / 2] >> 4];
 	return (struct text) { buf, 2 * bytes };
-}
-
-/* Match c against the character class at *at, which follows a '[', and advance past the class. */
-static bool match_class(struct text p, size_t *at, uint8_t c)
-{
-	size_t i = *at;
-	bool negated = i < p.bytes && p.data[i] == '^', found = false;
-
-	for (i += negated; i < p.bytes && p.data[i] != ']'; i++) {
-		uint8_t from = p.data[i], to = from;
-
-		if (from == '\\' && i + 1 < p.bytes) {
-			from = to = p.data[++i];
-		} else if (i + 2 < p.bytes && p.data[i + 1] == '-') {
-			i += 2;
-			to = p.data[i];
-		}
-		found |= (c >= from && c <= to) || (c >= to && c <= from);
-	}
-	*at = min_u64(i + 1, p.bytes);
-	return found != negated;
-}
-
-static bool match_one(struct text p, size_t *at, uint8_t c)
-{
-	uint8_t first = p.data[(*at)++];
-
-	if (first == '[')
-		return match_class(p, at, c);
-	if (first == '\\' && *at < p.bytes)
-		return p.data[(*at)++] == c;
-	return first == '?' || first == c;
-}
-
-/* Backtracking to the last star is enough: it can absorb whatever an earlier star could. */
-bool text_matches(struct text pattern, struct text t)
-{
-	size_t p = 0, i = 0, after_star = 0, star_end = 0, steps = 0;
-
-	if (pattern.bytes > TEXT_PATTERN_BYTES_MAX)
-		return false;
-	while (i < t.bytes && steps < MATCH_STEPS * (pattern.bytes + t.bytes + 512)) {
-		size_t before = p;
-
-		if (p < pattern.bytes && pattern.data[p] == '*') {
-			after_star = ++p;
-			star_end = i;
-			if (p == pattern.bytes)
-				return true;
-			steps++;
-			continue;
-		}
-		bool same = p < pattern.bytes && match_one(pattern, &p, t.data[i]);
-
-		steps += p - before + 1;
-		if (!same && after_star == 0)
-			return false;
-		p = same ? p : after_star;
-		i = same ? i + 1 : ++star_end;
-	}
-	while (p < pattern.bytes && pattern.data[p] == '*')
-		p++;
-	return i == t.bytes && p == pattern.bytes;
-}
-
-struct text text_literal(struct text pattern)
-{
-	size_t i = 0;
-
-	while (i < pattern.bytes && !memchr("*?[\\", pattern.data[i], 4))
-		i++;
-	return (struct text) { pattern.data, i };
 }
 
 struct text text_split(struct text *rest, uint8_t separator)

@@ -60,9 +60,9 @@ bool text_float(struct text t, long double *ret_number);
 struct text text_of_hex(const uint8_t *data, size_t bytes, uint8_t *buf);
 
 /*
- * Match a glob pattern with *, ?, [a-z], [^a] and backslash escapes. To bound CPU time, the match
- * fails if the pattern is too long or needs dozens of passes over the text. text_literal() returns
- * the prefix that precedes the first special character.
+ * Match a glob pattern with *, ?, [a-z], [^a] and backslash escapes. Each byte of text can cost
+ * one step for every 64 bytes of pattern, so commands refuse patterns above TEXT_PATTERN_BYTES_MAX.
+ * text_literal() returns the prefix that precedes the first special character.
  */
 bool text_matches(struct text pattern, struct text t);
 struct text text_literal(struct text pattern);

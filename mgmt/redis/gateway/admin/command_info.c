@@ -214,6 +214,8 @@ void command_info_list(struct request *r)
 		reply_error(&r->reply, REPLY_SYNTAX);
 		return;
 	}
+	if (r->argc == 5 && !call_is_pattern(&r->reply, a[4]))
+		return;
 	COMMAND_FOREACH (c) {
 		if (r->argc == 5 && !passes(c, a[3], a[4]))
 			continue;

@@ -66,6 +66,9 @@ void settings_get(struct request *r)
 	uint8_t buf[TEXT_INTEGER_BYTES];
 	size_t count = 0;
 
+	for (uint32_t i = 2; i < r->argc; i++)
+		if (!call_is_pattern(&r->reply, r->argv[i]))
+			return;
 	for (const struct setting *s = all; s < all + ARRAY_LEN(all); s++) {
 		if (!is_asked_for(r, s))
 			continue;

@@ -707,6 +707,8 @@ static void reply_channels(struct request *r)
 {
 	struct reply names = reply_temporary(&r->reply);
 
+	if (r->argc > 2 && !call_is_pattern(&r->reply, r->argv[2]))
+		return;
 	reply_array(&r->reply, list_topics(r, &names));
 	reply_take(&r->reply, &names);
 }
