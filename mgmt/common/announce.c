@@ -4,6 +4,7 @@
 #include <arpa/inet.h>
 #include <ifaddrs.h>
 #include <net/if.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -60,6 +61,33 @@ const char *announce_check_names(const char *names)
 			return "uses the reserved prefix \"" RESERVED "\"";
 	}
 	return NULL;
+}
+
+const char *announce_url(const char *host, uint16_t port, bool tls, char out[ANNOUNCE_URL_BYTES])
+{
+	snprintf(out, ANNOUNCE_URL_BYTES, strchr(host, ':') ? "%s://[%s]:%u" : "%s://%s:%u",
+		 tls ? "rediss" : "redis", host, port);
+	return out;
+}
+
+bool announce_add_host(char *field, size_t bytes, const char *host)
+{
+	size_t at = strlen(field) + 1, host_bytes = strlen(host) + 1;
+
+	if (strcmp(field, host) == 0)
+		return true;
+	if (at + host_bytes > bytes)
+		return false;
+	memcpy(field + at, host, host_bytes);
+	return true;
+}
+
+const char *announce_second_host(const char *field, size_t bytes)
+{
+	size_t at = strnlen(field, bytes) + 1;
+	bool has_second = at < bytes && field[at] != 0 && memchr(field + at, 0, bytes - at);
+
+	return has_second ? field + at : field;
 }
 
 /* ---- choosing ---- */

@@ -6,6 +6,7 @@
 #include "mgmt/common/config.h"
 
 #define ANNOUNCE_HOST_BYTES 254u
+#define ANNOUNCE_URL_BYTES  (ANNOUNCE_HOST_BYTES + 32u)
 
 struct announce {
 	char host[ANNOUNCE_HOST_BYTES]; /* without brackets; empty if not given */
@@ -27,6 +28,18 @@ bool announce_parse(const char *text, struct announce *ret_announce);
  * are up. A port in those settings applies only to [redis] listen or tls_listen.
  */
 struct announce announce_choose(const struct config *c, struct config_endpoint at, bool tls);
+
+/* Returns `out`, filled with a URL such as "rediss://[fd00::1]:6380". */
+const char *announce_url(const char *host, uint16_t port, bool tls, char out[ANNOUNCE_URL_BYTES]);
+
+/*
+ * A field of a message or record can hold a second host after the terminator of the first, where
+ * releases before 0.8.0 ignore it. announce_add_host() appends it to a zero-padded field unless the
+ * two are equal, and returns false if it does not fit. Without a second host, the first is
+ * returned.
+ */
+bool announce_add_host(char *field, size_t bytes, const char *host);
+const char *announce_second_host(const char *field, size_t bytes);
 
 /* Check a list of service names, separated by spaces. Returns NULL, or the reason for refusal. */
 const char *announce_check_names(const char *names);

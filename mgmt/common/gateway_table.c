@@ -5,6 +5,33 @@
 #include <stdio.h>
 #include <unistd.h>
 
+#include "mgmt/common/announce.h"
+
+/* A wildcard in tls_listen includes the address in listen, which is better than a guess. */
+static struct config_endpoint tls_address(const struct config *c)
+{
+	bool has_remote_listen =
+		c->redis_listen.port != 0 && !config_endpoint_is_loopback(&c->redis_listen);
+
+	return has_remote_listen && !config_endpoint_is_host(&c->redis_tls_listen)
+		       ? c->redis_listen
+		       : c->redis_tls_listen;
+}
+
+bool gateway_table_set_hosts(const struct config *c, struct gateway_entry *entry)
+{
+	bool has_tls = c->redis_tls_listen.port != 0;
+	const struct announce first =
+		announce_choose(c, has_tls ? tls_address(c) : c->redis_listen, has_tls);
+
+	snprintf(entry->host, sizeof(entry->host), "%.*s", (int)GATEWAY_HOST_BYTES - 1, first.host);
+	if (!has_tls || c->redis_listen.port == 0)
+		return true;
+	const struct announce plain = announce_choose(c, c->redis_listen, false);
+
+	return announce_add_host(entry->host, sizeof(entry->host), plain.host);
+}
+
 void gateway_table_write(const struct config *c, const struct gateway_table *table)
 {
 	char path[CONFIG_PATH_BYTES + 32], next[sizeof(path)];

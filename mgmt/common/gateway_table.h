@@ -21,7 +21,11 @@
 struct gateway_entry {
 	uint16_t port, tls_port; /* 0: none */
 	uint8_t flags;
-	char host[GATEWAY_HOST_BYTES]; /* empty unless config_has_redis_cluster() */
+	/*
+	 * Empty unless config_has_redis_cluster(). If the gateway has TLS, the host for other
+	 * clients is announce_second_host().
+	 */
+	char host[GATEWAY_HOST_BYTES];
 };
 
 /* The part of an entry that 0.7.0 added. It is all zero for a node of an earlier release. */
@@ -40,6 +44,9 @@ struct gateway_table {
 	struct gateway_entry node[NODES_MAX];
 	struct gateway_extra extra[NODES_MAX];
 };
+
+/* Fills the hosts of a zeroed entry. Returns false if only that for TLS fits. */
+bool gateway_table_set_hosts(const struct config *c, struct gateway_entry *entry);
 
 /* Replaces the file atomically. After a failure, readers find an outdated table. */
 void gateway_table_write(const struct config *c, const struct gateway_table *table);

@@ -119,6 +119,13 @@ struct config_endpoint hosted_listen_address(const struct config *c, uint16_t po
 	return at;
 }
 
+bool hosted_shares_tls_address(const struct config *c)
+{
+	const struct config_endpoint at = hosted_listen_address(c, c->redis_tls_listen.port);
+
+	return !config_endpoint_is_host(&at) || config_endpoint_equal(&at, &c->redis_tls_listen);
+}
+
 const char *hosted_announced_host(const struct config *c, bool tls, char out[ANNOUNCE_HOST_BYTES])
 {
 	const struct announce chosen = announce_choose(c, hosted_listen_address(c, 0), tls);

@@ -118,6 +118,9 @@ void hosted_set_memory(struct hosted_definition *d, uint64_t memory_bytes);
  */
 struct config_endpoint hosted_listen_address(const struct config *c, uint16_t port);
 
+/* Returns true if hosted databases listen wherever [redis] tls_listen does. */
+bool hosted_shares_tls_address(const struct config *c);
+
 /* Returns `out`, filled with the host at which clients reach hosted databases on this node. */
 const char *hosted_announced_host(const struct config *c, bool tls, char out[ANNOUNCE_HOST_BYTES]);
 

@@ -5,6 +5,8 @@
  *   44  u16 port       46  u16 tls_port                   48  server        80  host
  *  336  u64 position  344  u8 differs  345  struct hosted_comparison, a byte per field
  *  349  u8 repairable  350  u8 lacks_link
+ *
+ * The field `host` also holds tls_host, as its second host (announce.h).
  */
 #include "mgmt/hosted/owner.h"
 
@@ -40,6 +42,7 @@ void hosted_owner_encode(const struct hosted_owner *owner, uint8_t out[HOSTED_OW
 	out[350] = owner->lacks_link;
 	memcpy(out + AT_SERVER, owner->server, strnlen(owner->server, HOSTED_SERVER_BYTES - 1));
 	memcpy(out + AT_HOST, owner->host, strnlen(owner->host, ANNOUNCE_HOST_BYTES - 1));
+	(void)announce_add_host((char *)out + AT_HOST, ANNOUNCE_HOST_BYTES, owner->tls_host);
 }
 
 static bool take_string(const uint8_t *in, char *out, size_t bytes)
@@ -76,10 +79,13 @@ bool hosted_owner_decode(const void *value, size_t bytes, struct hosted_owner *r
 		.lacks_link = in[350] != 0,
 		.comparison = { in[345] != 0, in[346], in[347], in[348] },
 	};
+	const char *tls_host =
+		announce_second_host((const char *)in + AT_HOST, ANNOUNCE_HOST_BYTES);
 
 	if (owner.instance == 0 ||
 	    !take_string(in + AT_SERVER, owner.server, sizeof(owner.server)) ||
-	    !take_string(in + AT_HOST, owner.host, sizeof(owner.host)))
+	    !take_string(in + AT_HOST, owner.host, sizeof(owner.host)) ||
+	    !take_string((const uint8_t *)tls_host, owner.tls_host, sizeof(owner.tls_host)))
 		return false;
 	*ret_owner = owner;
 	return true;

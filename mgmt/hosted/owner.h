@@ -51,8 +51,9 @@ struct hosted_owner {
 	uint8_t standbys;	 /* owner only: a bitmap of the nodes that are ready to take over */
 	uint8_t successor;	 /* owner only: the preferred standby, or HOSTED_NO_NODE */
 	uint16_t port, tls_port; /* 0 if there is none */
-	char server[HOSTED_SERVER_BYTES]; /* such as "valkey 9.1.0" */
-	char host[ANNOUNCE_HOST_BYTES];	  /* for clients; an IPv6 address has no brackets */
+	char server[HOSTED_SERVER_BYTES];   /* such as "valkey 9.1.0" */
+	char host[ANNOUNCE_HOST_BYTES];	    /* for clients; an IPv6 address has no brackets */
+	char tls_host[ANNOUNCE_HOST_BYTES]; /* likewise for tls_port; `host` if both do not fit */
 	/*
 	 * Standby: what its server has applied, or where it first differed from the owner. Owner:
 	 * the position of the snapshot that `repairable` can load.

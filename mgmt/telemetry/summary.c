@@ -76,6 +76,10 @@ void summary_check(struct summary *s)
 		s->gateway_extra = (struct gateway_extra) { 0 };
 	make_printable(s->version, sizeof(s->version));
 	make_printable(s->gateway.host, sizeof(s->gateway.host));
+	size_t second = strlen(s->gateway.host) + 1;
+
+	if (second < sizeof(s->gateway.host))
+		make_printable(s->gateway.host + second, sizeof(s->gateway.host) - second);
 }
 
 static json_t *list_of(const uint32_t us[NODES_MAX])

@@ -40,13 +40,12 @@ static int find_owner(const struct ctl_call *call, struct hosted_owner *ret_owne
 static int set_address(struct redis_link *l, const struct hosted_owner *o)
 {
 	bool tls = o->port == 0 || l->ca_file || l->server_name || l->cert_file || l->key_file;
-	char url[sizeof(o->host) + 32];
+	char url[ANNOUNCE_URL_BYTES];
 
 	if (tls && o->tls_port == 0)
 		return output_fail(CTL_EXIT_USAGE, ERROR_HOSTED_INVALID, "omit the TLS options",
 				   "the hosted database has no TLS port");
-	snprintf(url, sizeof(url), strchr(o->host, ':') ? "%s://[%s]:%u" : "%s://%s:%u",
-		 tls ? "rediss" : "redis", o->host, tls ? o->tls_port : o->port);
+	announce_url(tls ? o->tls_host : o->host, tls ? o->tls_port : o->port, tls, url);
 	return redis_url_parse(url, &l->url);
 }
 

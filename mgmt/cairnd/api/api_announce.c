@@ -1,11 +1,26 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The finding about a host that the Redis gateway announces but its certificate does not cover. */
+/* The addresses that the Redis gateway announces, and the findings about them. */
 #include "mgmt/cairnd/api/api_priv.h"
 #include "mgmt/common/announce.h"
 #include "mgmt/common/gateway_table.h"
 
+static void check_host_lengths(const struct config *c, json_t *list)
+{
+	bool has_plain_cluster = c->redis_cluster_port != 0 || c->redis_cluster_mode;
+	struct gateway_entry entry = { 0 };
+	struct problem p;
+
+	if (!has_plain_cluster || gateway_table_set_hosts(c, &entry))
+		return;
+	problem_set(&p, PROBLEM_REDIS_HOSTS_TOO_LONG,
+		    "cluster clients without TLS are sent to the TLS host %s, because the two "
+		    "announced hosts together exceed %u characters",
+		    entry.host, GATEWAY_HOST_BYTES - 2);
+	json_array_append_new(list, api_problem(&p));
+}
+
 /* It is only a notice, because clients that do not verify host names work. */
-void api_announce_notices(const struct api_view *view, json_t *list)
+static void check_certificate(const struct api_view *view, json_t *list)
 {
 	const struct config *c = view->config;
 	struct gateway_table table;
@@ -21,4 +36,10 @@ void api_announce_notices(const struct api_view *view, json_t *list)
 		    "cover, so clients that verify it cannot connect",
 		    uses_table ? table.node[table.own].host : chosen.host);
 	json_array_append_new(list, api_problem(&p));
+}
+
+void api_announce_notices(const struct api_view *view, json_t *list)
+{
+	check_host_lengths(view->config, list);
+	check_certificate(view, list);
 }

@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "mgmt/cairnd/node/primary.h"
 
-#include <stdio.h>
-
 #include "mgmt/common/announce.h"
 #include "mgmt/common/service_link.h"
 #include "replication/core/time_units.h"
@@ -50,32 +48,33 @@ static bool is_connected(const struct control_status *s, uint64_t limit_ns, uint
 	       is_majority(s, heard_within(s, limit_ns));
 }
 
-/* An entry has space for one host, so a gateway with TLS gives its TLS host to all clients. */
+static bool has_link_to(const char *host)
+{
+	uint32_t ip;
+
+	if (!config_ip_parse(host, &ip))
+		return true;
+	struct service_link link = service_link_find(ip);
+
+	return link.index == 0 || link.has_carrier;
+}
+
 static void describe(struct primary *p, const struct config *c)
 {
 	uint16_t port = c->redis_listen.port, tls_port = c->redis_tls_listen.port;
-	bool prefers_tls =
-		tls_port != 0 && (port == 0 || config_endpoint_is_loopback(&c->redis_listen));
-	uint32_t ip;
 
 	p->own = (struct gateway_entry) { 0 };
 	p->has_link = true;
 	if (!config_has_redis_cluster(c))
 		return;
-	const struct announce chosen = announce_choose(
-		c, prefers_tls ? c->redis_tls_listen : c->redis_listen, tls_port != 0);
-
-	snprintf(p->own.host, sizeof(p->own.host), "%.*s", (int)GATEWAY_HOST_BYTES - 1,
-		 chosen.host);
+	(void)gateway_table_set_hosts(c, &p->own); /* api_announce_notices() reports a failure */
 	if (c->redis_cluster_mode && port != 0)
 		p->own.port = announce_choose(c, c->redis_listen, false).port;
 	if (c->redis_cluster_mode && tls_port != 0)
 		p->own.tls_port = announce_choose(c, c->redis_tls_listen, true).port;
-	if (config_ip_parse(chosen.host, &ip)) {
-		struct service_link link = service_link_find(ip);
+	const char *plain = announce_second_host(p->own.host, sizeof(p->own.host));
 
-		p->has_link = link.index == 0 || link.has_carrier;
-	}
+	p->has_link = has_link_to(p->own.host) && (plain == p->own.host || has_link_to(plain));
 }
 
 static void read_peers(struct primary *p, const struct api_view *view, uint8_t heard,

@@ -187,8 +187,12 @@ static void describe(struct host *h)
 	own->port = h->listeners.is_refused[LISTENERS_PLAIN] ? 0 : h->definition.port;
 	own->tls_port = h->listeners.is_refused[LISTENERS_TLS] ? 0 : h->definition.tls_port;
 	memcpy(own->server, h->admin.info.server, sizeof(own->server));
-	if (own->beat % 16 == 1)
-		hosted_announced_host(h->config, h->definition.port == 0, own->host);
+	if (own->beat % 16 != 1)
+		return;
+	bool has_tls_host = h->definition.port == 0 || hosted_shares_tls_address(h->config);
+
+	hosted_announced_host(h->config, h->definition.port == 0, own->host);
+	hosted_announced_host(h->config, has_tls_host, own->tls_host);
 }
 
 /* Returns true if the stored record differs from the host's own only in its beat and time. */

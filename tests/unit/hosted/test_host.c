@@ -713,6 +713,7 @@ static void owner_records_survive_encoding(void **state)
 					       6391,
 					       "valkey 9.1.0",
 					       "node0.example.com",
+					       "tls.example.com",
 					       9,
 					       true,
 					       13,
@@ -724,11 +725,15 @@ static void owner_records_survive_encoding(void **state)
 	hosted_owner_encode(&owner, value);
 	assert_true(hosted_owner_decode(value, sizeof(value), &decoded));
 	assert_string_equal(decoded.host, owner.host);
+	assert_string_equal(decoded.tls_host, owner.tls_host);
 	assert_int_equal(decoded.tls_port, 6391);
 	assert_true(decoded.lacks_link);
 	hosted_owner_encode(&decoded, again);
 	assert_memory_equal(value, again, sizeof(value));
 	assert_false(hosted_owner_decode(value, sizeof(value) - 1, &decoded));
+	memset(value + 80 + strlen(owner.host), 0, 32); /* as before 0.8.0 */
+	assert_true(hosted_owner_decode(value, sizeof(value), &decoded));
+	assert_string_equal(decoded.tls_host, owner.host);
 	memset(value + 48, 'x', sizeof(value) - 48);
 	assert_false(hosted_owner_decode(value, sizeof(value), &decoded));
 }

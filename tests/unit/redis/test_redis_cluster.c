@@ -359,6 +359,28 @@ static void announced_addresses_follow_the_settings(void **state)
 	expect_announced(&c, c.redis_tls_listen, true, "secure", 6380);
 }
 
+static void each_listener_announces_its_own_host(void **state)
+{
+	static struct config c = { .redis_listen = { .ip = 0x0a000001, .port = 6379 },
+				   .redis_tls_listen = { .ip = 0x0a000002, .port = 6380 } };
+
+	(void)state;
+	table.node[1] = (struct gateway_entry) { .flags = GATEWAY_READY };
+	assert_true(gateway_table_set_hosts(&c, &table.node[1]));
+	assert_string_equal(table.node[1].host, "10.0.0.2"); /* what a node of 0.7.0 reads */
+	talk(&port[0], "get c;get a", "-MOVED 7365 10.0.0.1:7001;-MOVED 15495 two:7002");
+	port[0].connection->is_tls = true;
+	talk(&port[0], "get c;get a", "-MOVED 7365 10.0.0.2:7101;-MOVED 15495 two:7102");
+	c.redis_tls_listen.ip = 0;
+	table.node[1] = (struct gateway_entry) { .flags = GATEWAY_READY };
+	assert_true(gateway_table_set_hosts(&c, &table.node[1]));
+	assert_string_equal(table.node[1].host, "10.0.0.1");
+	memset(c.redis_tls_announce, 'x', 57 - strlen("10.0.0.1"));
+	assert_true(gateway_table_set_hosts(&c, &(struct gateway_entry) { 0 }));
+	memset(c.redis_tls_announce, 'x', 58 - strlen("10.0.0.1"));
+	assert_false(gateway_table_set_hosts(&c, &(struct gateway_entry) { 0 }));
+}
+
 #define PORT_TEST(name) cmocka_unit_test_setup_teardown(name, set_up_ports, tear_down_ports)
 
 int main(void)
@@ -367,6 +389,7 @@ int main(void)
 		cmocka_unit_test(shares_cover_every_slot_once),
 		cmocka_unit_test(every_set_of_nodes_is_loaded_evenly),
 		PORT_TEST(other_slots_are_redirected),
+		PORT_TEST(each_listener_announces_its_own_host),
 		PORT_TEST(a_redirected_watch_does_not_abort_the_next_transaction),
 		PORT_TEST(a_lost_share_moves_and_its_ports_keep_their_slots),
 		PORT_TEST(a_node_with_other_shares_is_not_listed),

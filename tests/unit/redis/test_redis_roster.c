@@ -394,6 +394,7 @@ static void announce_owner(uint8_t node, enum hosted_role role)
 	uint8_t value[HOSTED_OWNER_BYTES];
 
 	snprintf(o.host, sizeof(o.host), "node%u", node);
+	snprintf(o.tls_host, sizeof(o.tls_host), "tls%u", node);
 	hosted_owner_encode(&o, value);
 	store_directly(".redis/hosted/jobs/owner", value, sizeof(value));
 }
@@ -449,7 +450,7 @@ static void test_sentinel_follows_a_hosted_database(void **state)
 	announce_owner(2, HOSTED_ROLE_OWNER);
 	hears(&b, "*3 $7 message " SWITCHED "$33 hosted:jobs node0 6390 node2 6390");
 	far.connection->is_tls = true;
-	talk(&far, "sentinel get-master-addr-by-name hosted:jobs", "*2 $5 node2 $4 6391");
+	talk(&far, "sentinel get-master-addr-by-name hosted:jobs", "*2 $4 tls2 $4 6391");
 	d.phase = HOSTED_DELETING;
 	store_directly(HOSTED_CATALOG_KEY, &d, sizeof(d));
 	talk(&far, "sentinel masters", "*1");

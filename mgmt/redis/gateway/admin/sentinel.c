@@ -58,7 +58,7 @@ static void address_of_owner(const struct connection *c, const struct hosted_own
 {
 	bool tls = o->port == 0 || (c->is_tls && o->tls_port != 0);
 
-	a->host = text_of(o->host);
+	a->host = text_of(tls ? o->tls_host : o->host);
 	a->port = text_of_integer(tls ? o->tls_port : o->port, a->digits);
 }
 

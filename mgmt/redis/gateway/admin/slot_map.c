@@ -112,7 +112,10 @@ bool slot_map_read(const struct connection *c, struct slot_map *ret_map)
 
 struct slot_server slot_map_server(const struct slot_map *m, uint32_t share, uint32_t node)
 {
-	struct slot_server s = { .host = m->table.node[node].host,
+	const char *hosts = m->table.node[node].host;
+	struct slot_server s = { .host = m->is_tls
+						 ? hosts
+						 : announce_second_host(hosts, GATEWAY_HOST_BYTES),
 				 .port = (uint16_t)(first_port(m, node) + share),
 				 .share = (uint8_t)share,
 				 .node = (uint8_t)node };
