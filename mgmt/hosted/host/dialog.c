@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "mgmt/hosted/host/dialog.h"
 
+#include "mgmt/hosted/host/login.h"
+
 enum special { SPECIAL_WAIT, SPECIAL_WAITAOF, SPECIAL_POP, SPECIAL_INFO, SPECIAL_NONE };
 
 /*
@@ -79,6 +81,34 @@ static void change_wait(struct dialog *d, struct buffer *input, size_t end)
 			input->data[end - d->command.bytes + i] = '0';
 }
 
+/* Like may_be(), but for a login. */
+static bool may_log_in(const struct framer *f, const struct buffer *input, size_t end)
+{
+	return f->bytes <= end && f->bytes + f->bulk_left <= LOGIN_BYTES_MAX &&
+	       login_may_be((struct text) { input->data + end - f->bytes, f->bytes });
+}
+
+/* Rewrite the complete command that ends at `end`, if necessary. Returns its new end. */
+static size_t change_login(struct dialog *d, struct buffer *input, size_t end)
+{
+	struct framer *f = &d->command;
+	struct buffer changed = { 0 };
+
+	if (!d->shared->users || !may_log_in(f, input, end))
+		return end;
+	size_t start = end - f->bytes;
+
+	if (!login_rewrite((struct text) { input->data + start, f->bytes },
+			   buffer_text(d->shared->users), &changed))
+		return end;
+	f->bytes = changed.bytes;
+	buffer_add(&changed, text_from(buffer_text(input), end));
+	input->bytes = start;
+	buffer_add(input, buffer_text(&changed));
+	buffer_free(&changed);
+	return start + f->bytes;
+}
+
 /* The command ends at `end`. It is in `input` entirely if it is a short WAIT. */
 static void take_command(struct dialog *d, struct buffer *input, size_t end)
 {
@@ -105,20 +135,24 @@ static void take_command(struct dialog *d, struct buffer *input, size_t end)
 
 size_t dialog_input(struct dialog *d, struct buffer *input, size_t from)
 {
-	struct text rest = text_from(buffer_text(input), from);
-
-	while (rest.bytes > 0 && !d->is_opaque) {
+	while (from < input->bytes && !d->is_opaque) {
+		struct text rest = text_from(buffer_text(input), from);
 		enum framer_verdict verdict = framer_scan(&d->command, &rest);
 
-		if (verdict == FRAMER_BAD || d->command.type != '*')
+		from = input->bytes - rest.bytes;
+		if (verdict == FRAMER_BAD || d->command.type != '*') {
 			d->is_opaque = true;
-		else if (verdict == FRAMER_COMPLETE)
-			take_command(d, input, input->bytes - rest.bytes);
+		} else if (verdict == FRAMER_COMPLETE) {
+			from = change_login(d, input, from);
+			take_command(d, input, from);
+		}
 	}
-	if (d->is_opaque || framer_is_between(&d->command) ||
-	    find_wait(&d->command, input, input->bytes) == SPECIAL_NONE)
+	if (d->is_opaque || framer_is_between(&d->command))
 		return 0;
-	return d->command.bytes;
+	bool may_change = find_wait(&d->command, input, input->bytes) != SPECIAL_NONE ||
+			  may_log_in(&d->command, input, input->bytes);
+
+	return may_change ? d->command.bytes : 0;
 }
 
 static enum special next_special(const struct dialog *d)

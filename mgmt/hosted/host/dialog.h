@@ -9,6 +9,7 @@
  *   other reply, it leaves only when the earlier writes are durable. WAITAOF is treated alike.
  * - INFO would show the maximum offset, which the host acknowledges so that no WAIT blocks. The
  *   true offset replaces it, padded with zeros.
+ * - AUTH and HELLO get the name of the confined user whose password they contain (login.h).
  *
  * Matching needs one reply per command. After a subscription, CLIENT REPLY, an inline command or a
  * protocol error, the dialog is opaque, and later commands get no special treatment.
@@ -24,7 +25,8 @@
 /* Shared by all connections. */
 struct dialog_shared {
 	bool early_pops;
-	uint8_t replicas;	/* the reply to WAIT, at most 9 */
+	const struct buffer *users; /* the stored value that the server has, or NULL */
+	uint8_t replicas;	    /* the reply to WAIT, at most 9 */
 	uint64_t offset;	/* of the replication stream, as far as the host has received it */
 	uint64_t pops;		/* early pops whose reply is incomplete */
 	uint64_t answered_pops; /* the total of those whose reply is complete */

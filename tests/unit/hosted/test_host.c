@@ -15,6 +15,7 @@
 #include "mgmt/hosted/host/users.h"
 #include "mgmt/hosted/host/writers.h"
 #include "mgmt/hosted/owner.h"
+#include "mgmt/redis/gateway/acl/user_line.h"
 
 #define POPPED "*2\r\n$1\r\nq\r\n$3\r\njob\r\n"
 
@@ -314,12 +315,52 @@ static void wait_is_rewritten_however_it_is_split(void **state)
 	buffer_free(&whole);
 }
 
+static void a_password_gets_its_user_however_it_is_split(void **state)
+{
+	struct buffer whole = { 0 }, users = { 0 };
+	uint8_t hash[USER_HASH_BYTES];
+
+	(void)state;
+	buffer_printf(&users, "user app on %.*s hosted=jobs\n",
+		      TEXT_SHOWN(user_line_hash(text_of("p"), hash)));
+	buffer_printf(&users, "user free on %.*s\n",
+		      TEXT_SHOWN(user_line_hash(text_of("q"), hash)));
+	encode(&whole,
+	       "auth q;AUTH free p;HELLO 3 AUTH default p;GET p;hello 3 setname auth auth default "
+	       "p;"
+	       "AUTH default p;Auth p;PING");
+	for (size_t cut = 0; cut < whole.bytes; cut++) {
+		struct dialog_shared shared = { .users = &users };
+		struct dialog d = { .shared = &shared };
+		struct buffer input = { 0 }, forwarded = { 0 };
+
+		buffer_add(&input, (struct text) { whole.data, cut });
+		size_t kept = dialog_input(&d, &input, 0);
+
+		buffer_add(&forwarded, (struct text) { input.data, input.bytes - kept });
+		input.bytes = 0;
+		buffer_add(&input, text_from(buffer_text(&whole), cut - kept));
+		assert_int_equal(dialog_input(&d, &input, kept), 0);
+		buffer_add(&forwarded, buffer_text(&input));
+		expect_commands(buffer_text(&forwarded),
+				"auth q;AUTH free p;HELLO 3 AUTH app p;GET p;"
+				"hello 3 setname auth auth app p;AUTH app p;Auth app p;PING");
+		assert_true(text_equal(session_user(&d.session), text_of("app")));
+		dialog_free(&d);
+		buffer_free(&input);
+		buffer_free(&forwarded);
+	}
+	buffer_free(&whole);
+	buffer_free(&users);
+}
+
 static void an_invalid_length_reaches_the_server(void **state)
 {
 	static const char *const starts[] = {
 		"*3000000000\r\n",
 		"*3\r\n$3\r\nSET\r\n$1\r\nx\r\n$2000000000\r\n",
 		"*3\r\n$4\r\nWAIT\r\n$1\r\n2\r\n$2000000000\r\n",
+		"*2\r\n$4\r\nAUTH\r\n$2000000000\r\n",
 		"*3\r\n$-1\r\n",
 		"*3\r\n+WAIT\r\n",
 	};
@@ -750,6 +791,7 @@ int main(void)
 		cmocka_unit_test(a_write_is_not_mistaken_for_a_pop),
 		cmocka_unit_test(inline_and_empty_commands_are_counted_safely),
 		cmocka_unit_test(wait_is_rewritten_however_it_is_split),
+		cmocka_unit_test(a_password_gets_its_user_however_it_is_split),
 		cmocka_unit_test(an_invalid_length_reaches_the_server),
 		cmocka_unit_test(output_waits_for_a_later_barrier_the_commit_and_the_ticket),
 		cmocka_unit_test(early_output_does_not_pass_held_output),
