@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "mgmt/cairnctl/app.h"
 #include "mgmt/cairnctl/backups/backups.h"
 #include "mgmt/cairnctl/bench/bench.h"
 #include "mgmt/cairnctl/cluster/cluster.h"
@@ -661,11 +662,21 @@ static const struct ctl_command commands[] = {
 	{"backups run", "", "Take this node's scheduled backup if it is due",
 	 "cairnd runs this command. Its output is not a stable interface.",
 	 options_backups_run, backups_run, 0, 0, CTL_HERE},
+	{"app create", "NAME", "Create an application's Redis user, and print its URL",
+	 "The user reaches only one database: an unused one of the gateway, or the one\n"
+	 "that an option names. Its password also works without the user name.\n"
+	 "  cairnctl app create shop\n"
+	 "  cairnctl app create worker --hosted jobs\n"
+	 "The password is printed only once. Exits with 5 if no database is free, or if\n"
+	 "the user exists with another password or database. To delete the user, run:\n"
+	 "  cairnctl redis acl deluser shop",
+	 options_app_create, app_create, 1, 1, CTL_CHANGES},
 	{"redis", "COMMAND [KEY] [VALUE...]", "Run a command on the gateway or a hosted database",
-	 "On the gateway, needs no password and has full permissions. To create a user:\n"
-	 "  cairnctl redis --password-file pw -- acl setuser shop on '~shop:*' +@all -@admin\n"
+	 "On the gateway, needs no password and has full permissions. To change the\n"
+	 "password of a user from cairnctl app create:\n"
+	 "  cairnctl redis --password-file pw acl setuser shop resetpass\n"
 	 "With --hosted, connects to the database's owner as an ordinary client:\n"
-	 "  cairnctl redis --hosted jobs --user shop --password-file pw llen shop:queue\n"
+	 "  cairnctl redis --hosted jobs --user worker --password-file pw llen queue\n"
 	 "Put -- before arguments that start with a hyphen. Prints one reply element per\n"
 	 "line. Exits with 1 on an error reply, 6 if the command was not executed, or 7 if\n"
 	 "the outcome is unknown.",

@@ -73,6 +73,12 @@ static const struct ctl_option options_lab_add[] = {
 	{0},
 };
 static const struct ctl_option options_status[] = {OPTION_DIR, OPTION_SOCKET, {0}};
+static const struct ctl_option options_app_create[] = {
+	{"hosted", "NAME", "confine the user to this hosted database", 0},
+	{"db", "N", "use this database of the gateway, even if it has keys or users", 0},
+	{"password-file", "FILE", "use this password, not a random one; - is standard input", 0},
+	OPTION_DIR, OPTION_SOCKET, {0},
+};
 static const struct ctl_option options_redis[] = {
 	{"password-file", "FILE", "password for acl setuser or --hosted; - is standard input", 0},
 	{"hosted", "NAME", "use this hosted database instead of the gateway", 0},

@@ -25,9 +25,12 @@
 #define PASSWORD_BYTES_TEXT "1024"
 #define PASSWORD_LINE_BYTES (PASSWORD_BYTES_MAX + 5) /* with a byte order mark and CRLF */
 
+_Static_assert(PASSWORD_LINE_BYTES < REDIS_PASSWORD_BYTES, "the line needs a terminator");
+
 struct answer {
 	FILE *in;
 	bool prints; /* print each element on a line while parsing */
+	bool is_raw; /* keep the bytes of each string, for a reply that is not printed */
 	char *line;
 	size_t capacity;
 };
@@ -46,8 +49,7 @@ static int connect_to(const char *path)
 	return -1;
 }
 
-/* Connect to the first gateway that accepts. */
-static int find_gateway(const struct ctl_call *call, FILE **ret_stream)
+int redis_open_gateway(const struct ctl_call *call, struct redis_gateway *ret_gateway)
 {
 	json_t *sockets, *answers;
 	const json_t *answer;
@@ -60,21 +62,34 @@ static int find_gateway(const struct ctl_call *call, FILE **ret_stream)
 	answers = ask_all(sockets, CTL_PATH_STATUS, &answered);
 	json_array_foreach(answers, i, answer)
 	{
-		const char *path =
-			ask_text(json_object_get(answer, CTL_FIELD_REDIS), "operator_socket", NULL);
+		json_t *status = json_object_get(answer, CTL_FIELD_REDIS);
+		const char *path = ask_text(status, "operator_socket", NULL);
 
-		fd = fd < 0 && path ? connect_to(path) : fd;
+		fd = path ? connect_to(path) : -1;
+		if (fd < 0)
+			continue;
+		*ret_gateway = (struct redis_gateway) { fdopen(fd, "r+"), json_incref(status) };
+		if (!ret_gateway->stream)
+			output_no_memory();
+		signal(SIGPIPE, SIG_IGN);
+		break;
 	}
 	json_decref(answers);
 	json_decref(sockets);
 	if (answered == 0)
 		return ask_fail_silent(call);
-	*ret_stream = fd >= 0 ? fdopen(fd, "r+") : NULL;
 	return fd >= 0 ? CTL_EXIT_OK
 		       : output_fail(CTL_EXIT_UNREACHABLE, ERROR_NO_GATEWAY,
 				     "set [redis] listen and run 'systemctl reload cairn'; if it "
 				     "is already set, check cairnctl health",
 				     "no Redis gateway is running on this machine");
+}
+
+void redis_close_gateway(struct redis_gateway *g)
+{
+	if (g->stream)
+		fclose(g->stream);
+	json_decref(g->status);
 }
 
 static json_t *element(const struct answer *a, const char *data, size_t bytes, json_t *otherwise)
@@ -83,7 +98,9 @@ static json_t *element(const struct answer *a, const char *data, size_t bytes, j
 		kv_print_value((struct cairn_bytes) { data, bytes });
 		fputc('\n', stdout);
 	}
-	return otherwise ? otherwise : kv_text(data, bytes);
+	if (otherwise)
+		return otherwise;
+	return a->is_raw ? json_stringn_nocheck(data, bytes) : kv_text(data, bytes);
 }
 
 static json_t *read_bulk(const struct answer *a, size_t bytes)
@@ -183,20 +200,24 @@ static const char *check_password(char *line, size_t bytes)
 	return strchr(line, '\r') ? "the first line contains a carriage return" : NULL;
 }
 
-/* Fills `password` from --password-file, or leaves it empty if that option is absent. */
-static int read_password(const struct ctl_call *call, char password[PASSWORD_LINE_BYTES + 1])
+static int check_password_option(const struct ctl_call *call)
+{
+	bool sets_user = call->argument_count >= 3 && strcasecmp(call->argument[0], "acl") == 0 &&
+			 strcasecmp(call->argument[1], "setuser") == 0;
+
+	if (!args_option(call, "password-file") || args_option(call, "hosted") || sets_user)
+		return CTL_EXIT_OK;
+	return output_fail(CTL_EXIT_USAGE, ERROR_REDIS_USAGE, "omit the option",
+			   "--password-file applies only to 'acl setuser NAME' and --hosted");
+}
+
+int redis_read_password(const struct ctl_call *call, char password[REDIS_PASSWORD_BYTES])
 {
 	const char *path = args_option(call, "password-file");
 	ssize_t bytes;
 
 	if (!path)
 		return CTL_EXIT_OK;
-	if (!args_option(call, "hosted") &&
-	    (call->argument_count < 3 || strcasecmp(call->argument[0], "acl") != 0 ||
-	     strcasecmp(call->argument[1], "setuser") != 0))
-		return output_fail(
-			CTL_EXIT_USAGE, ERROR_REDIS_USAGE, "omit the option",
-			"--password-file applies only to 'acl setuser NAME' and --hosted");
 	bytes = read_line(path, password, PASSWORD_LINE_BYTES);
 	if (bytes < 0)
 		return output_fail(CTL_EXIT_FAILED, ERROR_REDIS_USAGE,
@@ -214,35 +235,58 @@ static int read_password(const struct ctl_call *call, char password[PASSWORD_LIN
 }
 
 /* A password becomes the last rule of ACL SETUSER. After a failure, no reply arrives. */
-static void send_command(FILE *out, const struct ctl_call *call, const char *password)
+static void send_command(FILE *out, const char *const *words, unsigned count, const char *password)
 {
-	fprintf(out, "*%u\r\n", call->argument_count + (password[0] != 0));
-	for (unsigned i = 0; i < call->argument_count; i++)
-		fprintf(out, "$%zu\r\n%s\r\n", strlen(call->argument[i]), call->argument[i]);
+	fprintf(out, "*%u\r\n", count + (password[0] != 0));
+	for (unsigned i = 0; i < count; i++)
+		fprintf(out, "$%zu\r\n%s\r\n", strlen(words[i]), words[i]);
 	if (password[0])
 		fprintf(out, "$%zu\r\n>%s\r\n", strlen(password) + 1, password);
 	(void)fflush(out);
 	clearerr(out);
 }
 
+int redis_request(struct redis_gateway *g, const char *const *words, json_t **ret_reply)
+{
+	struct answer a = { .in = g->stream, .is_raw = true };
+	unsigned count = 0;
+
+	while (words[count])
+		count++;
+	send_command(g->stream, words, count, "");
+	json_t *reply = read_reply(&a, 0);
+	int rc = reply ? CTL_EXIT_OK : fail_reply(a.line);
+
+	free(a.line);
+	if (reply && ret_reply)
+		*ret_reply = reply;
+	else
+		json_decref(reply);
+	return rc;
+}
+
 int redis_run(const struct ctl_call *call)
 {
 	struct answer a = { .prints = call->format != CTL_JSON };
-	char password[PASSWORD_LINE_BYTES + 1] = "";
+	struct redis_gateway server = { 0 };
+	char password[REDIS_PASSWORD_BYTES] = "";
 	bool is_hosted = args_option(call, "hosted") != NULL;
 	int rc = connect_check_options(call);
 
 	signal(SIGPIPE, SIG_IGN);
 	if (!rc)
-		rc = read_password(call, password);
+		rc = check_password_option(call);
 	if (!rc)
-		rc = is_hosted ? connect_to_owner(call, password, &a.in)
-			       : find_gateway(call, &a.in);
+		rc = redis_read_password(call, password);
+	if (!rc)
+		rc = is_hosted ? connect_to_owner(call, password, &server.stream)
+			       : redis_open_gateway(call, &server);
 	if (rc)
 		return rc;
+	a.in = server.stream;
 	if (!a.in)
 		output_no_memory();
-	send_command(a.in, call, is_hosted ? "" : password);
+	send_command(a.in, call->argument, call->argument_count, is_hosted ? "" : password);
 	explicit_bzero(password, sizeof(password));
 	json_t *reply = read_reply(&a, 0);
 
@@ -254,6 +298,6 @@ int redis_run(const struct ctl_call *call)
 		rc = output_json("cairn.redis/1", json_pack("{s:O}", "reply", reply));
 	json_decref(reply);
 	free(a.line);
-	fclose(a.in);
+	redis_close_gateway(&server);
 	return rc;
 }

@@ -15,6 +15,7 @@ const struct catalog_topic catalog_topics[] = {
 	{ NULL, "lease", "Manage leases, which expire keys together" },
 	{ NULL, "lock, locks, elect", "Hold and list locks, and elect leaders" },
 	{ NULL, "log", "Read and write replicated logs" },
+	{ NULL, "app", "Create the Redis user of an application" },
 	{ NULL, "redis", "Run a Redis command as administrator" },
 	{ NULL, "hosted", "Manage hosted Valkey and Redis databases" },
 	{ "Administration", "cluster", "Create, upgrade, restart, verify or destroy a cluster" },

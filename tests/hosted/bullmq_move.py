@@ -38,12 +38,11 @@ def test(build, _):
         substitutes = {"old.example.com": f"127.0.0.1:{port}", "512MiB": "24MiB",
                        "6390": str(free_port()), "6379": gateways[0][1],
                        **{f"node{n}": host for n, (host, _) in enumerate(gateways)}}
-        add_user, create = commands(substitutes)
+        create, add_user = commands(substitutes)
         settings = (f'const connection = {{ host: "127.0.0.1", port: {port} }}, '
                     "workerOptions = { connection };")
         with Application(lab, "before", library, env, settings) as old:
             await_progress([old])
-            lab.ctl(*add_user, code=0)
             child = lab.spawn(*create, stdin=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
             expect(any("press Enter" in line for line in child.stderr), "the command follows")
             copied = len(old.acknowledged)
@@ -53,6 +52,7 @@ def test(build, _):
             stop_producing(old)
         said = child.communicate("\n", 120)[1]
         expect(child.returncode == 0, said)
+        lab.ctl(*add_user, "--password-file", "-", data="PASSWORD\n", code=0)
         with Application(lab, "after", library, env,
                          example("redis-job-queues.md", "BullMQ", substitutes),
                          first=1000000) as new, Client(where) as source:

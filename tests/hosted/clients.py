@@ -88,7 +88,7 @@ def test(build, _):
             database.settle()
         with Client(lab.redis(0)) as gateway, database.connect() as hosted:
             for client in gateway, hosted:
-                client.many([("AUTH", "shop", "PASSWORD"), ("SELECT", 1)])
+                client.says("OK", "AUTH", "shop", "PASSWORD")
             for writer in writers:
                 writer.verify({"mymaster": gateway, "jobs": hosted})
 

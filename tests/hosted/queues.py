@@ -305,10 +305,10 @@ def test(build, args):
     known, env = install(build)
     with Lab(build) as lab, contextlib.ExitStack() as stack:
         lab.up()
-        lab.ctl("redis", "--", "acl", "setuser", "shop", "on", ">PASSWORD", "~*", "&*", "+@all",
-                code=0)
         lab.ctl("redis", "--", "acl", "setuser", "default", "off", code=0)
         database = lab.create("jobs", "--memory", "24MiB")
+        lab.ctl("app", "create", "shop", "--hosted", "jobs", "--password-file", "-",
+                data="PASSWORD\n", code=0)
         proxy = str(free_port())
         substitutes = {"127.0.0.1:6390": f"127.0.0.1:{proxy}", "=> 6390": f"=> {proxy}",
                        "6390": str(database.port), "6379": lab.redis(0).rpartition(":")[2],

@@ -2,8 +2,11 @@
 """For each command of cairnctl: how to draw its arguments, and what its success promises.
 
 Every command of the table is in COMMANDS or EXEMPT, which covered.py checks."""
+import time
 from dataclasses import dataclass
+from urllib.parse import urlsplit
 
+from harness.resp import Client, Error
 from machines import DESTINATION, HOME
 from model import ANY, Maybe, OneOf
 from releases import ARCHIVES
@@ -478,6 +481,43 @@ command("hosted export", "hosted", 0.5, draw_database(True, "{name} export{n}.rd
 command("hosted status", "hosted", 0.5, draw_database(True))
 command("hosted delete", "hosted", 0.7, draw_database(True, "{name} --yes"), hosted_delete_effects,
         is_resumable=True)
+
+
+# ---- Applications -------------------------------------------------------------------------------
+
+def draw_app(w, r):
+    if r.random() < 0.5 and (hosted := draw_database(True, "app{n} --hosted {name}")(w, r)):
+        return hosted
+    return f"app{w.unique()}" if w.has_gateway else None
+
+
+def try_app(url):
+    """Returns the user's name and the replies for a native key, or None during a fault."""
+    try:
+        with Client(f"{url.hostname}:{url.port}", timeout=2) as client:
+            client("auth", url.password)
+            return client.many([("acl", "whoami"), ("select", 0), ("exists", "ballast/0")])
+    except (OSError, EOFError):
+        return None
+
+
+def check_app(w, c, result):
+    """The password alone identifies the user, who cannot see the native keys."""
+    url = urlsplit(result.out.strip())
+    if result.code != 0 or url.scheme == "rediss":
+        return
+    end = time.monotonic() + 5
+    while (replies := try_app(url)) and isinstance(replies[0], Error) and time.monotonic() < end:
+        time.sleep(0.1)
+    if not replies:
+        return
+    name, _, found = replies
+    is_undisturbed = w.is_writable and not w.faults and not w.jobs and "&" not in c.options
+    if found == 1 or (is_undisturbed and name != c.arguments[0].encode()):
+        w.violate("effect", f"the new user gets {replies}: {result}")
+
+
+command("app create", "data", 1.5, draw_app, then=check_app)
 
 
 # ---- Backups ------------------------------------------------------------------------------------

@@ -8,9 +8,9 @@ if not meson.is_cross_build() and get_option('b_sanitize') == 'none'
     test('operator_' + name, python, args: operate + ['--replay', files('scripts' / name + '.txt')],
       suite: ['smoke', 'short', 'operator'], is_parallel: false, timeout: 120, depends: product)
   endforeach
-  foreach name : ['access', 'drained_raft_voter', 'host_changes', 'hosted_ports', 'intent',
-                  'memory_shortage', 'move_stopped_node', 'settings_differ', 'stopped_witness',
-                  'unplugged_witness']
+  foreach name : ['access', 'applications', 'drained_raft_voter', 'host_changes', 'hosted_ports',
+                  'intent', 'memory_shortage', 'move_stopped_node', 'settings_differ',
+                  'stopped_witness', 'unplugged_witness']
     test('operator_' + name, python, args: operate + ['--replay', files('scripts' / name + '.txt')],
       suite: ['smoke', 'operator'], is_parallel: false, timeout: 300, depends: product)
   endforeach

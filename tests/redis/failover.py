@@ -216,8 +216,7 @@ def test(build, modes):
         lab.up("--links", "veth", "--wal-bytes", "32MiB")
         add_client_network(lab)
         lab.configure(range(3), listen='"0.0.0.0:6379"')
-        lab.ctl("redis", "--", "acl", "setuser", "shop", "on", ">PASSWORD", "~shop:*", "&shop:*",
-                "+@all", "-@admin", code=0)
+        lab.ctl("app", "create", "shop", "--password-file", "-", data="PASSWORD\n", code=0)
         with open(lab.path("haproxy.cfg"), "w") as f:
             f.write(blocks("haproxy", "HAProxy")[0])
         failures = killed_processes, power_loss, cut_data_network

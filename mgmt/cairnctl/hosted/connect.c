@@ -2,6 +2,7 @@
 #include "mgmt/cairnctl/hosted/connect.h"
 
 #include "mgmt/cairnctl/hosted/manager.h"
+#include "mgmt/cli/ask.h"
 #include "mgmt/common/error_id.h"
 #include "mgmt/import/redis/redis_link.h"
 
@@ -20,6 +21,19 @@ int connect_check_options(const struct ctl_call *call)
 	return redis_link_check_name(name);
 }
 
+static int read_owner(struct manager *m, struct hosted_definition *ret_definition,
+		      struct hosted_owner *ret_owner)
+{
+	int rc = manager_read_definition(m, ret_definition);
+
+	if (rc ||
+	    (manager_read_owner(m, m->name, ret_owner) && ret_owner->role == HOSTED_ROLE_OWNER))
+		return rc;
+	return output_fail(CTL_EXIT_UNREACHABLE, ERROR_HOSTED_WAIT_EXPIRED,
+			   "run cairnctl hosted status", "no node serves the hosted database %s",
+			   m->name);
+}
+
 static int find_owner(const struct ctl_call *call, struct hosted_owner *ret_owner)
 {
 	struct hosted_definition d;
@@ -27,12 +41,35 @@ static int find_owner(const struct ctl_call *call, struct hosted_owner *ret_owne
 	int rc = manager_open_named(&m, call, args_option(call, "hosted"));
 
 	if (!rc)
-		rc = manager_read_definition(&m, &d);
-	if (!rc &&
-	    !(manager_read_owner(&m, m.name, ret_owner) && ret_owner->role == HOSTED_ROLE_OWNER))
-		rc = output_fail(CTL_EXIT_UNREACHABLE, ERROR_HOSTED_WAIT_EXPIRED,
-				 "run cairnctl hosted status",
-				 "no node serves the hosted database %s", m.name);
+		rc = read_owner(&m, &d, ret_owner);
+	manager_close(&m);
+	return rc;
+}
+
+static json_t *url_of(const char *host, uint16_t port, bool tls)
+{
+	char url[ANNOUNCE_URL_BYTES];
+
+	return port != 0 ? json_string(announce_url(host, port, tls, url)) : json_null();
+}
+
+int connect_describe(const struct ctl_call *call, json_t **ret_service)
+{
+	struct hosted_definition d = { 0 };
+	struct hosted_owner o = { 0 };
+	struct manager m;
+	int rc = manager_open_named(&m, call, args_option(call, "hosted"));
+
+	if (!rc)
+		rc = read_owner(&m, &d, &o);
+	if (!rc) {
+		const char *address = ask_text(manager_database(m.best, m.name), "address", NULL);
+
+		*ret_service = json_pack(
+			"{s:o, s:o, s:b}", "url", url_of(address ? address : o.host, d.port, false),
+			"tls_url", url_of(address ? address : o.tls_host, d.tls_port, true),
+			"has_service_address", address != NULL);
+	}
 	manager_close(&m);
 	return rc;
 }

@@ -18,4 +18,10 @@ int connect_check_options(const struct ctl_call *call);
  */
 int connect_to_owner(const struct ctl_call *call, const char *password, FILE **ret_stream);
 
+/*
+ * Finds the database of --hosted. The result is a new object with the fields "url", "tls_url" and
+ * "has_service_address" of a gateway's status. Returns an exit code, and has printed any error.
+ */
+int connect_describe(const struct ctl_call *call, json_t **ret_service);
+
 #endif

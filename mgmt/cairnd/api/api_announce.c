@@ -4,6 +4,42 @@
 #include "mgmt/common/announce.h"
 #include "mgmt/common/gateway_table.h"
 
+/* Returns JSON null if the listener is closed. A service address has no translated ports. */
+static json_t *url_of(const struct config *c, bool tls, uint64_t cluster_port)
+{
+	struct config_endpoint at = tls ? c->redis_tls_listen : c->redis_listen;
+
+	if (at.port == 0)
+		return json_null();
+	struct announce chosen = announce_choose(c, at, tls);
+	char url[ANNOUNCE_URL_BYTES];
+
+	if (cluster_port != 0) {
+		chosen.port = (uint16_t)cluster_port;
+	} else if (c->redis_address != 0) {
+		config_ip_text((uint32_t)c->redis_address, chosen.host);
+		chosen.port = at.port;
+	}
+	return json_string(announce_url(chosen.host, chosen.port, tls, url));
+}
+
+void api_announce_urls(const struct config *c, json_t *status)
+{
+	json_t *plain = url_of(c, false, 0);
+
+	if (json_is_null(plain) && c->redis_socket[0])
+		plain = json_sprintf("unix://%s", c->redis_socket);
+	api_set(status, "url", plain ? plain : json_null());
+	api_set(status, "tls_url", url_of(c, true, 0));
+	api_set(status, "cluster_url",
+		c->redis_cluster_port ? url_of(c, false, c->redis_cluster_port) : json_null());
+	api_set(status, "cluster_tls_url",
+		c->redis_cluster_tls_port ? url_of(c, true, c->redis_cluster_tls_port)
+					  : json_null());
+	api_set(status, "cluster_database", json_integer((json_int_t)c->redis_cluster_database));
+	api_set(status, "has_service_address", json_boolean(c->redis_address != 0));
+}
+
 static void check_host_lengths(const struct config *c, json_t *list)
 {
 	bool has_plain_cluster = c->redis_cluster_port != 0 || c->redis_cluster_mode;

@@ -69,6 +69,9 @@ void api_redis_warnings(const struct api_view *view, json_t *list);
 void api_redis_notices(const struct api_view *view, json_t *list);
 void api_announce_notices(const struct api_view *view, json_t *list);
 
+/* Adds the URLs at which clients reach the gateway to its status. */
+void api_announce_urls(const struct config *c, json_t *status);
+
 void api_addresses_status(const struct api_view *view, json_t *status);
 void api_addresses_warnings(const struct api_view *view, json_t *list);
 

@@ -22,14 +22,18 @@ json_t *api_redis_status(const struct api_view *view)
 		socket[CONFIG_PATH_BYTES + 32];
 
 	config_runtime_path(c, CTL_FILE_REDIS_SOCKET, socket);
-	return json_pack("{s:i, s:i, s:s, s:s, s:o, s:o, s:b, s:o?, s:o?}", "pid",
-			 r->supervisor.pid, "restarts", (int)r->supervisor.restarts, "listen",
-			 config_endpoint_text(&c->redis_listen, listen), "tls_listen",
-			 config_endpoint_text(&c->redis_tls_listen, tls_listen), "socket",
-			 api_text(c->redis_socket), "operator_socket", api_text(socket),
-			 CTL_FIELD_HEALTHY, redis_is_healthy(r), "connections",
-			 r->has_report ? api_number(r->total.connections) : NULL, "memory_bytes",
-			 r->has_report ? api_number(r->total.memory_bytes) : NULL);
+	json_t *status =
+		json_pack("{s:i, s:i, s:s, s:s, s:o, s:o, s:b, s:o?, s:o?}", "pid",
+			  r->supervisor.pid, "restarts", (int)r->supervisor.restarts, "listen",
+			  config_endpoint_text(&c->redis_listen, listen), "tls_listen",
+			  config_endpoint_text(&c->redis_tls_listen, tls_listen), "socket",
+			  api_text(c->redis_socket), "operator_socket", api_text(socket),
+			  CTL_FIELD_HEALTHY, redis_is_healthy(r), "connections",
+			  r->has_report ? api_number(r->total.connections) : NULL, "memory_bytes",
+			  r->has_report ? api_number(r->total.memory_bytes) : NULL);
+
+	api_announce_urls(c, status);
+	return status;
 }
 
 static void add_outage(const struct redis *r, json_t *list)

@@ -13,11 +13,7 @@ public class Writer {
         var sentinels =
                 Arrays.stream(args).skip(2).map(HostAndPort::from).collect(Collectors.toSet());
         var pool = new JedisSentinelPool(args[1], sentinels,
-                DefaultJedisClientConfig.builder()
-                        .user("shop")
-                        .password("PASSWORD")
-                        .database(1)
-                        .build(),
+                DefaultJedisClientConfig.builder().user("shop").password("PASSWORD").build(),
                 DefaultJedisClientConfig.builder().build());
 
         var jar = Jedis.class.getProtectionDomain().getCodeSource().getLocation();
