@@ -312,7 +312,7 @@ unit_tests = [
   {'name': 'upgrade_memory', 'deps': [cli_dep, storage_dep],
     'sources': files('../mgmt/cairnctl/provision/upgrade_memory.c')},
   {'name': 'upgrade_report',
-    'deps': [cli_dep, declare_dependency(link_args: '-Wl,--wrap=hosts_run')],
+    'deps': [cli_dep, redis_import_dep, declare_dependency(link_args: '-Wl,--wrap=hosts_run')],
     'sources': files('../mgmt/cairnctl/provision/upgrade_checks.c',
       '../mgmt/cairnctl/provision/upgrade_report.c')},
   {'name': 'kv_source', 'deps': kv_text_dep},

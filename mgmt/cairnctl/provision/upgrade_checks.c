@@ -11,6 +11,7 @@
 #include "mgmt/cli/hosts.h"
 #include "mgmt/common/config_endpoint.h"
 #include "mgmt/common/config_removed.h"
+#include "mgmt/redis/gateway/acl/user_line.h"
 #include "replication/core/types.h"
 
 #define GATEWAY_TIMEOUT_MS 10000u
@@ -56,12 +57,14 @@ static unsigned long long redis_figure(const struct upgrade_node *n, const char 
 	return line ? strtoull(line + strlen(label), NULL, 10) : 0;
 }
 
+static struct text line_of(const json_t *user)
+{
+	return text_of(json_is_string(user) ? json_string_value(user) : "");
+}
+
 static bool has_rule(const json_t *user, const char *rule)
 {
-	const char *line = json_is_string(user) ? json_string_value(user) : "";
-	const char *rules = strchr(line + strnlen(line, strlen("user ")), ' ');
-
-	return rules && strstr(pool_text("%s ", rules), pool_text(" %s ", rule));
+	return user_line_has(line_of(user), text_of(rule));
 }
 
 /* ---- 0.8.0 ----------------------------------------------------------------------------------- */
@@ -139,15 +142,129 @@ static void check_loopback_passwords(const struct upgrade_node *n)
 				   "run: cairnctl config set redis.open=true");
 }
 
+/* `names` has the command and its categories, between spaces. The last matching rule decides. */
+static bool may_run(const json_t *user, const char *names)
+{
+	bool may = false;
+
+	USER_LINE_FOREACH (rule, line_of(user)) {
+		const char *name = pool_text(" %.*s ", TEXT_SHOWN(text_from(rule, 1)));
+
+		if ((rule.data[0] == '+' || rule.data[0] == '-') && strcasestr(names, name))
+			may = rule.data[0] == '+';
+	}
+	return may;
+}
+
+/* The built-in scripts needed only SET and DEL. Nearly all of them call GET, PTTL or PEXPIRE. */
+static bool relies_on_built_in_scripts(const json_t *user)
+{
+	bool runs_scripts = may_run(user, " evalsha @scripting @slow @all ") ||
+			    may_run(user, " eval @scripting @slow @all ");
+	bool was_exempt = may_run(user, " set @write @string @slow @all ") &&
+			  may_run(user, " del @write @keyspace @slow @all ");
+	bool has_rights = may_run(user, " get @read @string @fast @all ") &&
+			  may_run(user, " pttl @read @keyspace @fast @all ") &&
+			  may_run(user, " pexpire @write @keyspace @fast @all ");
+
+	return has_rule(user, "on") && runs_scripts && was_exempt && !has_rights;
+}
+
+static void check_script_users(const struct upgrade_node *n)
+{
+	const json_t *users = redis_users(n);
+
+	for (size_t i = 0; i < json_array_size(users); i++) {
+		const json_t *user = json_array_get(users, i);
+
+		if (!relies_on_built_in_scripts(user))
+			continue;
+		struct text name = user_line_name(line_of(user));
+
+		upgrade_report_add(n, UPGRADE_MAY_BREAK,
+				   pool_text("the Redis user %.*s will need permission for every "
+					     "command that the scripts of lock and rate-limit "
+					     "libraries call",
+					     TEXT_SHOWN(name)),
+				   "add those commands to the user, for example with: cairnctl "
+				   "redis acl setuser NAME +get +pttl +pexpire");
+	}
+}
+
+static bool is_confined(const json_t *user)
+{
+	USER_LINE_FOREACH (rule, line_of(user))
+		if (user_line_is_limit(rule))
+			return true;
+	return false;
+}
+
+static void check_confined_users(const struct upgrade_node *n)
+{
+	const json_t *users = redis_users(n);
+
+	for (size_t i = 0; i < json_array_size(users); i++)
+		if (has_rule(json_array_get(users, i), "on") &&
+		    is_confined(json_array_get(users, i))) {
+			upgrade_report_add(
+				n, UPGRADE_MAY_BREAK,
+				"a Redis client that sends the password of a user with hosted= "
+				"will log in as that user even without its name, and will "
+				"discover only that user's databases through Sentinel",
+				"if a client uses such a password to reach or find another "
+				"service, give it a user of that service");
+			return;
+		}
+}
+
+/* Returns false for a wildcard. */
+static bool listens_on_host(const struct upgrade_node *n, const char *name,
+			    struct config_endpoint *ret_at)
+{
+	return config_endpoint_parse(setting(n, name), ret_at) && config_endpoint_is_host(ret_at);
+}
+
+static bool has_separate_tls_host(const struct upgrade_node *n)
+{
+	const char *announce = setting(n, "redis.announce");
+	const char *tls_announce = setting(n, "redis.tls_announce");
+	struct config_endpoint plain, tls;
+
+	if (tls_announce[0])
+		return strcmp(announce, tls_announce) != 0;
+	if (announce[0] || !listens_on_host(n, "redis.tls_listen", &tls))
+		return false;
+	if (!listens_on_host(n, "redis.listen", &plain))
+		return true;
+	plain.port = tls.port;
+	return !config_endpoint_equal(&plain, &tls);
+}
+
+static void check_announced_hosts(const struct upgrade_node *n)
+{
+	bool has_both = setting(n, "redis.listen")[0] && setting(n, "redis.tls_listen")[0];
+	bool redirects = has_hosted(n) || ask_number(n->settings, "redis.cluster_port") != 0 ||
+			 ask_number(n->settings, "redis.cluster_tls_port") != 0 ||
+			 json_is_true(json_object_get(n->settings, "redis.cluster_mode"));
+
+	if (has_both && redirects && has_separate_tls_host(n))
+		upgrade_report_add(
+			n, UPGRADE_MAY_BREAK,
+			"Redis Cluster clients, and Sentinel clients of hosted "
+			"databases, will be sent to different hosts with and without TLS",
+			"set redis.announce to a host that plain clients reach, and "
+			"redis.tls_announce to one that TLS clients reach");
+}
+
 /* ---- the table ------------------------------------------------------------------------------- */
 
 static const struct {
 	const char *release; /* the first with the change, without its patch level */
 	void (*run)(const struct upgrade_node *n);
 } checks[] = {
-	{ "0.8", check_removed_settings },
-	{ "0.8", check_divided_commands },
-	{ "0.8", check_loopback_passwords },
+	{ "0.8", check_removed_settings },   { "0.8", check_divided_commands },
+	{ "0.8", check_loopback_passwords }, { "0.8", check_script_users },
+	{ "0.8", check_confined_users },     { "0.8", check_announced_hosts },
 };
 
 void upgrade_checks_run(const struct upgrade_node *n)

@@ -18,6 +18,7 @@
 #define GATEWAY	     "'redis': {}"
 #define HOSTED	     "'hosted': [{}]"
 #define LOOPBACK     "'redis.listen': '127.0.0.1:6379'"
+#define CLUSTER	     "'redis.cluster_port': 7000"
 #define DEFAULT_USER "'user default on nopass ~* &* +@all'"
 
 /* The members of the JSON objects and of the array, with single quotes. */
@@ -129,6 +130,55 @@ static void divided_commands(void **state)
 			     (struct example) { GATEWAY, "", "'split_commands:0'", NULL }));
 }
 
+static bool reports_user(const char *rules)
+{
+	return reports(
+		"user locker",
+		(struct example) { GATEWAY, "", pool_text("'user locker %s'", rules), NULL });
+}
+
+static void users_of_the_built_in_scripts(void **state)
+{
+	(void)state;
+	assert_true(reports_user("on ~* -@all +SET +del +@scripting"));
+	assert_true(reports_user("on ~* +@all -@read"));
+	assert_false(reports_user("off ~* +@all -@read"));
+	assert_false(reports_user("on ~* +@all -@admin"));
+	assert_false(reports_user("on ~* -@all +set +del"));
+	assert_false(reports_user("on ~* -@all +@write +evalsha +get +pttl"));
+}
+
+static void users_of_hosted_databases(void **state)
+{
+	struct example e = { GATEWAY, "", "'user a on #1 hosted=jobs ~*'", NULL };
+
+	(void)state;
+	assert_true(reports("hosted=", e));
+	e.users = DEFAULT_USER ", 'user a off #1 hosted=jobs', 'user b on #1 ~hosted=*'";
+	assert_false(reports("hosted=", e));
+}
+
+static bool reports_hosts(const char *listen, const char *tls_listen, const char *others)
+{
+	const char *settings = pool_text("'redis.listen': '%s', 'redis.tls_listen': '%s', %s",
+					 listen, tls_listen, others);
+
+	return reports("different hosts", (struct example) { GATEWAY, settings, "", NULL });
+}
+
+static void listeners_with_different_hosts(void **state)
+{
+	(void)state;
+	assert_true(reports_hosts("10.0.0.1:1", "10.0.0.2:2", CLUSTER));
+	assert_true(reports_hosts("0.0.0.0:1", "10.0.0.2:2", "'redis.cluster_mode': true"));
+	assert_true(reports_hosts("0.0.0.0:1", "0.0.0.0:2", CLUSTER ", 'redis.tls_announce': 'a'"));
+	assert_false(reports_hosts("10.0.0.1:1", "10.0.0.2:2", "'redis.cluster_port': 0"));
+	assert_false(reports_hosts("10.0.0.1:1", "10.0.0.2:2", CLUSTER ", 'redis.announce': 'a'"));
+	assert_false(reports_hosts("10.0.0.1:1", "10.0.0.1:2", CLUSTER));
+	assert_false(reports_hosts("10.0.0.1:1", "0.0.0.0:2", CLUSTER));
+	assert_false(reports_hosts("", "10.0.0.2:2", CLUSTER));
+}
+
 static void nodes_share_a_finding(void **state)
 {
 	const struct example e = { SECURED "," GATEWAY, LOOPBACK, DEFAULT_USER, NULL };
@@ -151,6 +201,9 @@ int main(void)
 		cmocka_unit_test(loopback_clients_without_a_password),
 		cmocka_unit_test(removed_settings),
 		cmocka_unit_test(divided_commands),
+		cmocka_unit_test(users_of_the_built_in_scripts),
+		cmocka_unit_test(users_of_hosted_databases),
+		cmocka_unit_test(listeners_with_different_hosts),
 		cmocka_unit_test(nodes_share_a_finding),
 	};
 
