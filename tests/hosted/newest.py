@@ -93,8 +93,26 @@ def conversion(lab):
         client.says(b"1", "GET", "plain")
 
 
+def early_hashes(lab):
+    """The release candidates of Redis 7.4 wrote hashes with expiring fields as types 22 and 23."""
+    lab.up("--nodes", 1, servers=[lab.program("valkey")])
+    expiry = FUTURE_MS.to_bytes(8, "little")
+    table = b"\x02\x81" + expiry[::-1] + b"\x01f\x01v" + b"\x00\x01g\x01w"
+    entries = b"\x81f\x02\x81v\x02\xf4" + expiry + b"\x09" + b"\x81g\x02\x81w\x02\x00\x01"
+    listpack = (len(entries) + 7).to_bytes(4, "little") + b"\x06\x00" + entries + b"\xff"
+    path = Path(lab.path("early.rdb"))
+    path.write_bytes(b"REDIS0012\xfe\x00\x16\x01a" + table + b"\x17\x01b" + bytes([len(listpack)]) +
+                     listpack + b"\xff" + bytes(8))
+    if b"v=9." not in subprocess.check_output([lab.program("valkey"), "--version"]):
+        return
+    with lab.create("jobs", "--memory", "16MiB", "--from", path).connect() as client:
+        for key in "a", "b":
+            client.says([b"v", b"w"], "HMGET", key, "f", "g")
+            client.says([FUTURE_MS, -1], "HPEXPIRETIME", key, "FIELDS", 2, "f", "g")
+
+
 def test(build, args):
-    for part in args or ("valkey", "redis", "conversion"):
+    for part in args or ("valkey", "redis", "conversion", "early_hashes"):
         with Lab(build) as lab:
             globals()[part](lab)
             note(f"{part}: passed")

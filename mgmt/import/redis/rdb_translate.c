@@ -8,6 +8,8 @@
 
 enum {
 	TYPE_STREAM = 21,
+	TYPE_EARLY_TABLE = 22, /* the release candidates of Redis 7.4 store no earliest expiry */
+	TYPE_EARLY_LISTPACK = 23,
 	TYPE_EXPIRING_TABLE = 24,
 	TYPE_EXPIRING_LISTPACK = 25,
 	TYPE_STREAM_IDMP = 26, /* adds the state of idempotent producers */
@@ -174,11 +176,12 @@ static void emit_listpack(struct pass *p)
 
 static void emit_hash(struct pass *p, uint8_t type)
 {
-	uint64_t earliest_ms = rdb_reader_number(&p->in, 8);
+	/* A table's times count from the earliest, which is 1 if they are absolute. */
+	uint64_t earliest_ms = type >= TYPE_EXPIRING_TABLE ? rdb_reader_number(&p->in, 8) : 1;
 	uint8_t digits[TEXT_INTEGER_BYTES];
 
 	EMIT(p, text_of("SELECT"), text_of_integer((int64_t)p->db, digits));
-	if (type == TYPE_EXPIRING_TABLE)
+	if (type == TYPE_EXPIRING_TABLE || type == TYPE_EARLY_TABLE)
 		emit_table(p, earliest_ms);
 	else
 		emit_listpack(p);
@@ -195,7 +198,7 @@ static void take_key(struct pass *p, uint8_t type)
 	if (type == TYPE_STREAM_IDMP || type == TYPE_STREAM_NACK)
 		replace(p, p->in.rest.data - 1, (struct text) { &(uint8_t) { TYPE_STREAM }, 1 });
 	rdb_reader_string(&p->in, &p->key);
-	if (type == TYPE_EXPIRING_TABLE || type == TYPE_EXPIRING_LISTPACK)
+	if (type >= TYPE_EARLY_TABLE && type <= TYPE_EXPIRING_LISTPACK)
 		emit_hash(p, type);
 	else if (layouts[type])
 		walk(p, layouts[type]);
