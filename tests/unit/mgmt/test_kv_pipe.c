@@ -225,6 +225,7 @@ struct feed {
 	uint32_t given, count, reported_count;
 	uint64_t each_ns; /* interval between records */
 	uint64_t next_ns;
+	uint32_t keys; /* the records repeat this many keys; 0 gives each its own */
 	uint32_t reported[RECORDS];
 	enum cairn_status status[RECORDS];
 };
@@ -240,7 +241,7 @@ static bool next(void *user, struct kv_record *record)
 	if (f->pipe->awaits)
 		return false;
 	f->next_ns = now_ns + f->each_ns;
-	snprintf(key, sizeof(key), "%u", f->given);
+	snprintf(key, sizeof(key), "%u", f->keys ? f->given % f->keys : f->given);
 	assert_true(kv_record_set(record, ++f->given, (struct cairn_bytes) { key, sizeof(key) },
 				  f->pipe->kind == CAIRN_GET ? cairn_text("") : cairn_text("v")));
 	return true;
@@ -252,6 +253,9 @@ static bool done(void *user, const struct kv_record *record, const struct cairn_
 	uint32_t i = (uint32_t)record->line - 1;
 	struct cairn_bytes value = kv_record_value(record, result);
 
+	bool must_follow = f->keys && i >= f->keys && result->status == CAIRN_OK;
+
+	assert_true(!must_follow || f->reported[i - f->keys]);
 	f->reported[i]++;
 	f->status[i] = result->status;
 	assert_true(!f->pipe->ordered || i == f->reported_count);
@@ -264,7 +268,7 @@ static bool done(void *user, const struct kv_record *record, const struct cairn_
 /* Runs the pipeline, and checks that each accepted record is reported exactly once. */
 static void run_pipe(struct cairn *c, struct kv_pipe *p, struct feed *f, uint32_t count)
 {
-	*f = (struct feed) { .pipe = p, .count = count, .each_ns = f->each_ns };
+	*f = (struct feed) { .pipe = p, .count = count, .each_ns = f->each_ns, .keys = f->keys };
 	p->target = (struct kv_target) {
 		.client = c, .server = CAIRN_ANY_SERVER, .servers = { 0, 2 }, .server_count = 2
 	};
@@ -419,6 +423,25 @@ static void test_random_outcomes(void **unused)
 	}
 }
 
+/* A write ends after the earlier ones of its key, even if those are retried or the run gives up. */
+static void test_repeated_keys(void **unused)
+{
+	(void)unused;
+	for (uint32_t seed = 0; seed < 100; seed++) {
+		struct cairn c = { .drawn = seed > 0, .poll_ns = NS_PER_S / 20, .end = never };
+		struct kv_pipe p = { .kind = CAIRN_PUT,
+				     .window = 64,
+				     .retry_unknown = seed % 2,
+				     .attempt_ns = NS_PER_S,
+				     .record_ns = 30 * NS_PER_S };
+		struct feed f = { .keys = 1 + seed % 20 };
+
+		state = seed;
+		run_pipe(&c, &p, &f, 200);
+		assert_true(p.gave_up_ns != 0 || f.given == 200);
+	}
+}
+
 /* ---- timeouts -------------------------------------------------------------------------------- */
 
 /* Returns the scan's result and its number of attempts. */
@@ -514,10 +537,15 @@ static void test_signals(void **unused)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(test_unknown_outcome), cmocka_unit_test(test_gives_up),
-		cmocka_unit_test(test_slow_input),	cmocka_unit_test(test_stopped),
-		cmocka_unit_test(test_random_outcomes), cmocka_unit_test(test_scan_timeout),
-		cmocka_unit_test(test_existing_keys),	cmocka_unit_test(test_refused_to_the_end),
+		cmocka_unit_test(test_unknown_outcome),
+		cmocka_unit_test(test_gives_up),
+		cmocka_unit_test(test_slow_input),
+		cmocka_unit_test(test_stopped),
+		cmocka_unit_test(test_random_outcomes),
+		cmocka_unit_test(test_scan_timeout),
+		cmocka_unit_test(test_existing_keys),
+		cmocka_unit_test(test_refused_to_the_end),
+		cmocka_unit_test(test_repeated_keys),
 		cmocka_unit_test(test_signals), /* the last: a signal stays caught */
 	};
 
