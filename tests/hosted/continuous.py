@@ -120,7 +120,8 @@ def damage(lab, _, far):
     for harm in (lambda: victim.write_bytes(data[:-1] + bytes([data[-1] ^ 1])),
                  lambda: victim.write_bytes(data[:-1]), victim.unlink):
         harm()
-        expect("stopping at" in restores(lab, copy, "intact"), "the restore reports the damage")
+        said = lab.error("CAIRN-0681", 1, "backups", "restore", copy, "--force").err
+        restores(lab, copy, "intact", "--until", said.partition("--until ")[2].split()[0])
         lab.error("CAIRN-0681", 1, "backups", "verify", copy)
     periods = lab.ctl("backups", "list", copy, "-o", "json", code=0).json()["periods"]
     expect(periods[-1]["broken"], f"{periods}")

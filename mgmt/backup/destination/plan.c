@@ -237,6 +237,7 @@ struct backup_plan backup_plan_make(const struct backup_catalog *c, const struct
 	    r->until_ms > listed_ms(p.wanted) && !is_exact)
 		return (struct backup_plan) { .verdict = BACKUP_IN_FUTURE };
 	find_files(c, r->until_ms, &p);
+	p.is_exact = is_exact;
 	if (!is_exact)
 		find_unused(c, r->until_ms, &p);
 	p.verdict = judge(c, r, other, &p);

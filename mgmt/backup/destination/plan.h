@@ -41,6 +41,8 @@ struct backup_plan {
 	const struct backup_file *base;	  /* the full backup from which it starts */
 	const struct backup_file *rival;
 
+	bool is_exact; /* the request has the time of that state */
+
 	/* What the user must be told if the state was not named exactly. */
 	const struct backup_file *unused; /* a later file whose state no complete files hold */
 	bool is_broken;	      /* it is a delta, and no upload in progress explains that */

@@ -17,6 +17,7 @@
 #include "mgmt/backup/destination/retention.h"
 #include "mgmt/backup/file/crypt.h"
 #include "mgmt/common/error_id.h"
+#include "mgmt/os/quote.h"
 #include "replication/core/time_units.h"
 
 #define TIME(ms)      backup_moment_text(ms, (char[BACKUP_MOMENT_BYTES]) { 0 })
@@ -310,25 +311,76 @@ static void warn_of_dates(const struct fetch *f)
 			      "that backup started at the requested time, and has later writes");
 }
 
+static int fail_loss(const struct fetch *f, const char *id, const char *reason, const char *name)
+{
+	char fix[256];
+
+	snprintf(fix, sizeof(fix),
+		 "take a new backup if the cluster is running; to accept this state, pass --until "
+		 "%s",
+		 TIME(f->plan.state->time_ms));
+	return feedback_fail(f->feedback, CTL_EXIT_FAILED, id, fix, "'%s' %s", name, reason);
+}
+
+/* A last delta that is incomplete is still being uploaded, or was when the cluster stopped. */
+static bool awaits_upload(const struct backup_plan *p)
+{
+	return p->unused && !p->is_broken && p->unused->kind == BACKUP_DELTA &&
+	       p->unused->history == p->state->history;
+}
+
+static int check_exports(const struct fetch *f)
+{
+	struct backup_chain exports = { 0 };
+	int rc = CTL_EXIT_OK;
+
+	if (backup_chain_open(&exports, &f->store.location, 1, -1) == 0 &&
+	    backup_chain_newest(&exports)->end.ended_ms > f->plan.state->time_ms &&
+	    backup_chain_newest(&exports)->end.ended_ms <= f->request.until_ms)
+		rc = fail_loss(f, ERROR_BACKUP_CHAIN_BROKEN,
+			       "is a later, unencrypted export; specify that file to restore it",
+			       backup_chain_newest(&exports)->path);
+	backup_chain_close(&exports);
+	return rc;
+}
+
+/* Fails if the state is less than the destination should hold, unless the user has named it. */
+static int check_state(const struct fetch *f, bool has_named_base)
+{
+	const struct backup_plan *p = &f->plan;
+
+	if (p->is_exact)
+		return CTL_EXIT_OK;
+	if (p->is_broken || (p->unused && !awaits_upload(p) && !has_named_base))
+		return fail_loss(f, ERROR_BACKUP_DELTA_BROKEN,
+				 p->unused->is_complete
+					 ? "and all later writes cannot be restored, because an "
+					   "earlier file is missing, incomplete or damaged"
+					 : "is incomplete or damaged, so its writes and all later "
+					   "ones cannot be restored",
+				 PATH(f, p->unused));
+	if (has_named_base)
+		return CTL_EXIT_OK;
+	if (backup_file_is_no_snapshot(p->state))
+		return fail_loss(f, ERROR_BACKUP_NO_SNAPSHOT, BACKUP_NO_SNAPSHOT,
+				 PATH(f, p->state));
+	return check_exports(f);
+}
+
 static void warn_of_files(const struct fetch *f)
 {
 	const struct backup_plan *p = &f->plan;
-	struct backup_chain exports = { 0 };
 
 	if (f->error)
 		feedback_warn(f->feedback,
 			      "a later full backup is unreadable, but an earlier one and its "
 			      "deltas reach the same instant");
-	if (p->unused && p->unused->kind == BACKUP_DELTA && p->unused->history == p->state->history)
-		feedback_warn(
-			f->feedback,
-			"stopping at %s, because the next delta is missing, incomplete or damaged",
-			TIME(p->state->time_ms));
+	if (awaits_upload(p))
+		feedback_note(f->feedback, "the upload of the next delta has not finished");
 	else if (p->unused)
-		feedback_warn(
-			f->feedback, "the later file '%s' is not used, because %s", p->unused->name,
-			p->unused->kind == BACKUP_FULL ? "it is incomplete"
-						       : "no complete full backup leads to it");
+		feedback_warn(f->feedback,
+			      "the later file '%s' does not continue the specified backup",
+			      p->unused->name);
 	else if (p->is_interrupted)
 		feedback_warn(f->feedback,
 			      "the continuous backup was interrupted after that instant; cairnctl "
@@ -337,13 +389,6 @@ static void warn_of_files(const struct fetch *f)
 		feedback_warn(f->feedback,
 			      "'%s' is not used, because it was renamed; specify it to restore it",
 			      f->store.stranger);
-	if (backup_chain_open(&exports, &f->store.location, 1, -1) == 0 &&
-	    backup_chain_newest(&exports)->end.ended_ms > p->state->time_ms &&
-	    backup_chain_newest(&exports)->end.ended_ms <= f->request.until_ms)
-		feedback_warn(f->feedback,
-			      "the later export '%s' is not used; specify it to restore it",
-			      backup_chain_newest(&exports)->path);
-	backup_chain_close(&exports);
 }
 
 static int conclude(struct fetch *f, struct backup_fetched *ret)
@@ -400,6 +445,8 @@ static int fetch_state(struct fetch *f, const char *named, struct backup_fetched
 	}
 	if (!rc)
 		rc = follow_plan(f);
+	if (!rc)
+		rc = check_state(f, named != NULL);
 	return rc ? rc : conclude(f, ret);
 }
 
@@ -526,6 +573,25 @@ int backup_source_fail(const struct backup_chain *c, int error, struct feedback 
 		"use a different backup; check it with cairnctl backups verify FILE", "%s", text);
 }
 
+/* Fails if the newest usable backup of a directory is less than the directory should hold. */
+static int check_directory(const struct backup_chain *c, struct feedback *o)
+{
+	const struct backup_link *newest = backup_chain_newest(c);
+	char fix[FEEDBACK_TEXT_BYTES + 64];
+
+	snprintf(fix, sizeof(fix), "to accept that, specify %s instead of the directory",
+		 QUOTE_WORD(newest->path));
+	if (c->skipped[0] && c->skipped_ms >= newest->head.begun_ms)
+		return feedback_fail(o, CTL_EXIT_FAILED, ERROR_BACKUP_DELTA_BROKEN, fix,
+				     "'%s' may have later writes, but is truncated, encrypted or "
+				     "from a newer release",
+				     c->skipped);
+	if (newest->end.label.exists && !newest->end.label.is_snapshot)
+		return feedback_fail(o, CTL_EXIT_FAILED, ERROR_BACKUP_NO_SNAPSHOT, fix,
+				     "the newest backup " BACKUP_NO_SNAPSHOT);
+	return CTL_EXIT_OK;
+}
+
 int backup_source_open(struct backup_chain *c, const char *const *names, uint32_t count, int fd,
 		       bool accepts_loss, struct feedback *o)
 {
@@ -541,6 +607,8 @@ int backup_source_open(struct backup_chain *c, const char *const *names, uint32_
 				     "the newest backup, '%s', has far fewer keys than '%s' and "
 				     "may have been taken after the data was lost",
 				     newest->path, backup_before_loss(c));
+	if (c->directory && (rc = check_directory(c, o)) != CTL_EXIT_OK)
+		return rc;
 	if (backup_before_loss(c))
 		feedback_warn(o, "'%s' has far more keys than the newest backup",
 			      backup_before_loss(c));

@@ -30,8 +30,9 @@ int backup_source_fetch(const char *source, const struct backup_request *request
 			struct backup_fetched *ret, struct feedback *o);
 
 /*
- * Opens a zeroed chain as backup_chain_open does, and warns of what is unusual about it. Unless
- * `accepts_loss`, it refuses a directory whose newest backup has lost most keys.
+ * Opens a zeroed chain as backup_chain_open does, and warns of what is unusual about it. It refuses
+ * a directory whose newest backup is unusable or is not a snapshot, or, unless `accepts_loss`, has
+ * lost most keys.
  */
 int backup_source_open(struct backup_chain *c, const char *const *names, uint32_t count, int fd,
 		       bool accepts_loss, struct feedback *o);

@@ -44,6 +44,14 @@ static bool is_backup(int fd)
 	       (pread(fd, start, sizeof(start) - 1, 0) > 0 && strcmp(start, BACKUP_MAGIC) == 0);
 }
 
+static void note_skipped(struct backup_chain *c, const char *name, uint64_t begun_ms)
+{
+	if (begun_ms < c->skipped_ms)
+		return;
+	snprintf(c->skipped, sizeof(c->skipped), "%s", name);
+	c->skipped_ms = begun_ms;
+}
+
 /* Add every complete backup in a directory. */
 static int add_directory(struct backup_chain *c, const char *directory, bool named)
 {
@@ -72,7 +80,7 @@ static int add_directory(struct backup_chain *c, const char *directory, bool nam
 				c->link[c->link_count - 1].end = r.end;
 			}
 		} else if (named && is_backup(fd)) {
-			snprintf(c->skipped, sizeof(c->skipped), "%s", e->d_name);
+			note_skipped(c, e->d_name, r.head.begun_ms ? r.head.begun_ms : UINT64_MAX);
 		}
 		backup_reader_free(&r);
 		close(fd);

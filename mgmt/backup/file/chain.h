@@ -30,9 +30,10 @@ struct backup_chain {
 	struct backup_link *link; /* the `count` files of the chain, oldest first, then others */
 	uint32_t count, link_count;
 	bool directory;	   /* the user specified a directory */
-	char skipped[256]; /* a backup in that directory that is truncated or unreadable */
-	bool piped;	   /* the only backup is a pipe, which can be read once */
-	uint32_t at;	   /* index of the file being read */
+	char skipped[256]; /* the newest backup in that directory that is truncated or unreadable */
+	uint64_t skipped_ms; /* when it began, or UINT64_MAX if that is unknown */
+	bool piped;	     /* the only backup is a pipe, which can be read once */
+	uint32_t at;	     /* index of the file being read */
 	struct backup_reader reader;
 	const char *path;	   /* the file that an error refers to */
 	struct backup_set wanted;  /* keys whose value is in an earlier file */

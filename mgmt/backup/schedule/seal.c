@@ -218,7 +218,8 @@ static int take_there(struct seal *s, struct production *p)
 	int code = process_finish(&export);
 
 	process_release(&export);
-	if (code != 0 && !s->error)
+	/* The label shows whether the backup is a snapshot. */
+	if (code != 0 && code != CTL_EXIT_WARNINGS && !s->error)
 		return feedback_fail(
 			&p->feedback,
 			code <= CTL_EXIT_UNKNOWN ? (enum ctl_exit)code : CTL_EXIT_FAILED,

@@ -66,6 +66,9 @@ bool backups_share_destination(const json_t *a, const json_t *b);
 /* Waits until one of the daemons reports a backup that started at requested_s or later. */
 int backups_await(const json_t *sockets, uint64_t requested_s, uint64_t wait_ms);
 
+/* Prints that a stored backup is not a snapshot, and returns the exit code. */
+int backups_fail_no_snapshot(const char *name);
+
 /* Returns true if this machine can try to list a destination that a node has reported. */
 bool backups_is_readable_here(const char *destination);
 

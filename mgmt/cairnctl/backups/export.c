@@ -102,7 +102,8 @@ static void print_result(const struct backup_take_result *r)
 			r->spool_bytes >> 20);
 }
 
-static int export(struct backup_take_options o, const char *path, const char *since)
+static int export(struct backup_take_options o, const char *path, const char *since,
+		  bool *ret_is_snapshot)
 {
 	struct backup_take_result result;
 	char directory[PATH_MAX];
@@ -116,13 +117,15 @@ static int export(struct backup_take_options o, const char *path, const char *si
 		rc = backup_take(&o, &result);
 	if (!rc && output.file)
 		rc = keep_file(path);
-	if (!rc)
-		print_result(&result);
-	return rc;
+	if (rc)
+		return rc;
+	print_result(&result);
+	*ret_is_snapshot = result.end.label.is_snapshot;
+	return CTL_EXIT_OK;
 }
 
 static int export_next(const struct ctl_call *call, const struct backup_take_options *o,
-		       uint64_t keep)
+		       uint64_t keep, bool *ret_is_snapshot)
 {
 	const char *directory = call->argument[0];
 	char path[PATH_MAX], since[PATH_MAX];
@@ -136,7 +139,7 @@ static int export_next(const struct ctl_call *call, const struct backup_take_opt
 	int rc = backup_directory_next(directory, path, since, output_feedback());
 
 	if (!rc)
-		rc = export(*o, path, *since ? since : NULL);
+		rc = export(*o, path, *since ? since : NULL, ret_is_snapshot);
 	if (rc)
 		return rc;
 	puts(path);
@@ -149,6 +152,7 @@ int backups_export(const struct ctl_call *call)
 	struct kv_pipe pipe = { .window = BACKUP_TAKE_WINDOW, .record_ns = KV_BACKUP_PATIENCE_NS };
 	uint64_t rate = BACKUP_TAKE_RATE, keep = 0;
 	struct kv_target watch = { 0 };
+	bool is_snapshot = false;
 	int rc = args_bytes(call, "rate", (struct ctl_range) { 0, 1ull << 40 }, &rate);
 
 	if (!rc)
@@ -170,13 +174,17 @@ int backups_export(const struct ctl_call *call)
 					       .show_progress = backups_show_progress };
 
 	if (!rc)
-		rc = keep ? export_next(call, &o, keep)
-			  : export(o, call->argument[0], args_option(call, "since"));
+		rc = keep ? export_next(call, &o, keep, &is_snapshot)
+			  : export(o, call->argument[0], args_option(call, "since"), &is_snapshot);
 	backup_output_close(&output);
 	if (!rc && !call->read_only) /* resets the node's metric, which a viewer must not */
 		ask_notify(call, pool_text(CTL_PATH_BACKUP "?cluster=%" PRIx64,
 					   cairn_cluster(pipe.target.client)));
 	cairn_close(watch.client);
 	cairn_close(pipe.target.client);
+	if (!rc && o.wants_cut && !is_snapshot)
+		return output_fail(CTL_EXIT_WARNINGS, ERROR_BACKUP_NO_SNAPSHOT,
+				   "repeat it under a lighter write load, or pass --no-snapshot",
+				   "the backup was written, and " BACKUP_NO_SNAPSHOT);
 	return rc;
 }

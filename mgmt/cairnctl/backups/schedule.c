@@ -333,7 +333,8 @@ static int schedule_locally(const struct ctl_call *call, const char *config, jso
 static int take_once(const struct backup_run_options *run, json_t *schedule)
 {
 	struct backup_store s = backup_origin_store(schedule, false, output_feedback());
-	char path[PATH_MAX] = "";
+	char path[PATH_MAX] = "", prefix[PATH_MAX];
+	struct backup_file file;
 	int rc = CTL_EXIT_OK;
 
 	if (!json_object_get(schedule, "recipients") && (rc = backup_store_list(&s)) == CTL_EXIT_OK)
@@ -344,6 +345,9 @@ static int take_once(const struct backup_run_options *run, json_t *schedule)
 		rc = backup_run_take(run, path, output_feedback());
 	if (path[0])
 		puts(path);
+	if (!rc && backup_file_parse(path + strlen(backup_store_path(&s, "", prefix)), 0, &file) &&
+	    backup_file_is_no_snapshot(&file))
+		rc = backups_fail_no_snapshot(path);
 	return rc ? rc : output_flush();
 }
 

@@ -23,10 +23,11 @@ static int fail_node(const json_t *answer, const char *text)
 			   node_name(answer), text);
 }
 
-static void warn_of_snapshot(const json_t *b)
+int backups_fail_no_snapshot(const char *name)
 {
-	if (json_is_false(json_object_get(b, "snapshot")))
-		output_note("warning: the newest backup " BACKUP_NO_SNAPSHOT);
+	return output_fail(CTL_EXIT_WARNINGS, ERROR_BACKUP_NO_SNAPSHOT,
+			   "run cairnctl backups take under a lighter write load",
+			   "'%s' " BACKUP_NO_SNAPSHOT, name);
 }
 
 /* Returns -1 if the node has no result for the request yet. */
@@ -39,8 +40,9 @@ static int read_result(const json_t *answer, uint64_t requested_s)
 	if (ask_number(b, "newest_s") >= requested_s) {
 		output_note("stored %s in %s", ask_text(b, "newest", ""),
 			    ask_text(b, "destination", ""));
-		warn_of_snapshot(b);
-		return CTL_EXIT_OK;
+		return json_is_false(json_object_get(b, "snapshot"))
+			       ? backups_fail_no_snapshot(ask_text(b, "newest", ""))
+			       : CTL_EXIT_OK;
 	}
 	return json_object_get(b, "error") ? fail_node(answer, ask_text(b, "error", "")) : -1;
 }
@@ -97,7 +99,7 @@ static json_t *make_row(const json_t *answer, const json_t *b)
 
 static int judge(const json_t *answers)
 {
-	const json_t *answer, *newest = NULL;
+	const json_t *answer;
 	bool scheduled = false, is_active = false;
 	int rc = CTL_EXIT_OK;
 	size_t i;
@@ -109,12 +111,9 @@ static int judge(const json_t *answers)
 
 		scheduled |= b != NULL;
 		is_active |= b && !json_is_true(json_object_get(b, "paused"));
-		if (ask_number(b, "newest_s") > ask_number(newest, "newest_s"))
-			newest = b;
 		if (problem)
 			rc = fail_node(answer, problem);
 	}
-	warn_of_snapshot(newest);
 	if (!rc && scheduled && !is_active)
 		return output_fail(
 			CTL_EXIT_FAILED, ERROR_SCHEDULE_UNHEALTHY, "run cairnctl health",

@@ -9,6 +9,7 @@
 #include "mgmt/cairnctl/provision/upgrade_report.h"
 #include "mgmt/cli/ask.h"
 #include "mgmt/cli/hosts.h"
+#include "mgmt/common/backup_schedule.h"
 #include "mgmt/common/config_endpoint.h"
 #include "mgmt/common/config_removed.h"
 #include "mgmt/redis/gateway/acl/user_line.h"
@@ -256,6 +257,19 @@ static void check_announced_hosts(const struct upgrade_node *n)
 			"redis.tls_announce to one that TLS clients reach");
 }
 
+static void check_latest_backup(const struct upgrade_node *n)
+{
+	const json_t *backups = json_object_get(n->status, BACKUP_SCHEDULE_FIELD);
+
+	if (json_is_false(json_object_get(backups, "snapshot")) ||
+	    json_is_true(json_object_get(backups, "broken")))
+		upgrade_report_add(
+			n, UPGRADE_MAY_BREAK,
+			"a restore or verification of the latest backup will need --until, "
+			"because that backup is not a snapshot or lacks a delta",
+			"run cairnctl backups take under a lighter write load");
+}
+
 /* ---- the table ------------------------------------------------------------------------------- */
 
 static const struct {
@@ -265,6 +279,7 @@ static const struct {
 	{ "0.8", check_removed_settings },   { "0.8", check_divided_commands },
 	{ "0.8", check_loopback_passwords }, { "0.8", check_script_users },
 	{ "0.8", check_confined_users },     { "0.8", check_announced_hosts },
+	{ "0.8", check_latest_backup },
 };
 
 void upgrade_checks_run(const struct upgrade_node *n)

@@ -237,6 +237,11 @@ static void check_age(struct backups *b)
 			    "no backup has reached the destination for %" PRIu64
 			    " minutes, although one is due every %" PRIu64,
 			    (now_s - last_s + 59) / 60, (every_s + 59) / 60);
+	else if (json_is_false(json_object_get(b->report, "snapshot"))) {
+		problem_set(&b->problem, PROBLEM_BACKUP_MISSING,
+			    "the newest backup is not a snapshot");
+		problem_cure(&b->problem, "run cairnctl backups take under a lighter write load");
+	}
 }
 
 /* ---- the recorder ---------------------------------------------------------------------------- */

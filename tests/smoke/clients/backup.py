@@ -100,6 +100,14 @@ def invalid_backups(lab):
         code, text = util(lab, "verify", lab.path(name))
         expect(code == 1 and word in text, f"{name}: {code} {text}")
         lab.error("CAIRN-0433", 1, "restore", "--force", lab.path(name))
+    os.mkdir(lab.path("series"))
+    os.link(lab.path("full"), lab.path("series", "full"))
+    with open(lab.path("second"), "rb") as f, open(lab.path("series", "second"), "wb") as cut:
+        cut.write(f.read()[:-1])
+    said = lab.error("CAIRN-0681", 1, "restore", "--force", lab.path("series")).err
+    expect("series/full" in said, f"the error names the intact backup: {said}")
+    code, text = util(lab, "join", lab.path("joined"), lab.path("series"))
+    expect(code == 1 and "series/full" in text, f"join has ignored the newest backup: {text}")
     code, text = util(lab, "inspect", lab.path("second"))
     expect(code == 0 and "  deleted      key4\n" in text and "builds on" in text, text)
 

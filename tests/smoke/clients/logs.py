@@ -266,14 +266,19 @@ def outrun(lab):
             lab.ctl("kv", "import", "-", data=records, code=0)
             backup.send_signal(signal.SIGCONT)
             time.sleep(0.002)
-        expect(backup.wait(120) == 0, report.read_text())
-        return "not a snapshot" in report.read_text()
+        code = backup.wait(120)
+        expect(code == (8 if "not a snapshot" in report.read_text() else 0), report.read_text())
+        return code == 8
 
     path, report = Path(lab.path("backup")), Path(lab.path("report"))
     lab.up("--nodes", 1, "--keys", 2000, "--value-bytes", "32MiB")  # a feed of 256 names
     lab.ctl("log", "append", "idle", "a", "b", code=0)
     records = "".join(f"{i:0200}\tx\n" for i in range(100))
     until(is_no_snapshot, 150, "the writes outrun a backup")
+    alone = Path(lab.path("alone"))
+    alone.mkdir()
+    (alone / "newest").write_bytes(path.read_bytes())
+    expect("alone/newest" in lab.error("CAIRN-0459", 1, "restore", alone, "--missing").err, "fix")
     for source in path, "-":
         lab.ctl("log", "delete", "idle", "--yes", code=0)
         lab.ctl("restore", source, "--missing", data=path.read_bytes(), text=False, code=0)

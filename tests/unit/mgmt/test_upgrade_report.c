@@ -12,6 +12,7 @@
 #include "mgmt/cairnctl/provision/upgrade_report.h"
 #include "mgmt/cli/ask.h"
 #include "mgmt/cli/hosts.h"
+#include "mgmt/common/backup_schedule.h"
 #include "replication/core/types.h"
 
 #define SECURED	     "'authentication': {'clients': 'required'}"
@@ -179,6 +180,20 @@ static void listeners_with_different_hosts(void **state)
 	assert_false(reports_hosts("", "10.0.0.2:2", CLUSTER));
 }
 
+static void a_backup_that_needs_until(void **state)
+{
+	static const char *const states[] = { "'snapshot': true, 'broken': false",
+					      "'snapshot': false", "'broken': true" };
+
+	(void)state;
+	for (size_t i = 0; i < ARRAY_LEN(states); i++) {
+		const char *status = pool_text("'" BACKUP_SCHEDULE_FIELD "': {%s}", states[i]);
+
+		assert_int_equal(reports("--until", (struct example) { status, "", NULL, NULL }),
+				 i > 0);
+	}
+}
+
 static void nodes_share_a_finding(void **state)
 {
 	const struct example e = { SECURED "," GATEWAY, LOOPBACK, DEFAULT_USER, NULL };
@@ -204,6 +219,7 @@ int main(void)
 		cmocka_unit_test(users_of_the_built_in_scripts),
 		cmocka_unit_test(users_of_hosted_databases),
 		cmocka_unit_test(listeners_with_different_hosts),
+		cmocka_unit_test(a_backup_that_needs_until),
 		cmocka_unit_test(nodes_share_a_finding),
 	};
 
