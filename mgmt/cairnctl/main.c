@@ -505,9 +505,10 @@ static const struct ctl_command commands[] = {
 	 "those systems). Append modifiers with commas: header, version (in the last\n"
 	 "column), crlf, cr, quoted, semicolon, utf-16le or utf-16be. Plain tsv takes\n"
 	 "every byte literally.\n"
-	 "If a key appears twice, either value may win. Oversized records are reported and\n"
-	 "skipped. Records from a pipe are stored as they arrive. Prints record counts,\n"
-	 "and exits with 7 if any outcome is unknown or 1 if any record was not stored.\n"
+	 "If a key appears twice, the later value wins. Records that are oversized, or have\n"
+	 "a lease or further fields, are reported and skipped. Records from a pipe are\n"
+	 "stored as they arrive. Prints record counts, and exits with 7 if any outcome is\n"
+	 "unknown or 1 if any record was not stored.\n"
 	 "\n"
 	 "From Redis or Valkey, copies strings, hashes and TTLs, overwriting existing\n"
 	 "keys, and then verifies the copy. The source is one of:\n"
@@ -540,7 +541,8 @@ static const struct ctl_command commands[] = {
 	 "UTF-8 as {\"base64\": \"..\"}. kv import reads both formats.\n"
 	 "With --keys, records follow the order of that file; otherwise they are\n"
 	 "in byte order. With --node, all keys are read from that replica.\n"
-	 "An export omits TTLs, and warns if any key has one. A backup preserves them.",
+	 "An export cannot hold TTLs, and exits with 1 if any key has one. A backup\n"
+	 "preserves them. Internal keys such as .redis/users are omitted unless named.",
 	 options_export, kv_export, 0, 1, CTL_LOOKS},
 	{"lease grant", "TTL", "Create a lease and print its ID",
 	 "TTL is a duration from 1s to 365d. Attach keys with kv put --lease or kv txn.\n"

@@ -350,7 +350,12 @@ static const struct ctl_option options_import[] = {
 	{"acked", "FILE", "append KEY<TAB>VALUE<TAB>VERSION of acknowledged records", 0},
 	{"retry", NULL, "retry records whose outcome is unknown", 0},
 	{"skip-large", NULL, "do not fail because of oversized records", 0},
-	{"dry-run", NULL, "Redis: report the keys that would be skipped; write nothing", 0},
+	{"dry-run", NULL, "report what would be skipped or fail later; write nothing", 0},
+	{"drop-fields", NULL, "ignore further columns, JSON members and Consul's flags", 0},
+	{"skip-leased", NULL, "etcd, Consul: omit keys that have a lease or session", 0},
+	{"drop-ttl", NULL, "etcd, Consul: import such keys as permanent keys", 0},
+	{"redis-users", NULL, "let the key .redis/users replace all Redis users", 0},
+	{"data-only", NULL, "Redis: let --dry-run ignore the commands and settings in use", 0},
 	{"skipped", "FILE", "Redis: append the skipped keys to FILE as JSON lines", 0},
 	{"db", "N", "Redis: import only this database (default: all)", 0},
 	{"into-db", "N", "Redis: store that database as database N, 0 to 15", 0},
@@ -414,6 +419,7 @@ static const struct ctl_option options_export[] = {
 	{"keys-format", "tsv|..", "format of the --keys file; see kv import --format", 0},
 	{"with-version", NULL, "print KEY<TAB>VALUE<TAB>VERSION", 0},
 	{"allow-missing", NULL, "do not fail if listed keys do not exist", 0},
+	{"drop-ttl", NULL, "do not fail if keys have a TTL or lease", 0},
 	{0},
 };
 

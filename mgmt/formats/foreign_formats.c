@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "mgmt/formats/foreign_formats.h"
 
+#include <stdio.h>
 #include <string.h>
 
 #include "replication/core/base.h"
@@ -87,14 +88,55 @@ bool foreign_is_aof_base(struct cairn_bytes start)
 	       memmem(start.data, bytes, preamble, sizeof(preamble) - 1);
 }
 
+/* Skips a prefix, a number and a line end. Returns false if the text starts otherwise. */
+static bool skip_numbered_line(struct cairn_bytes *text, const char *prefix)
+{
+	const char *p = text->data;
+	size_t end = strlen(prefix);
+
+	if (text->bytes < end || memcmp(p, prefix, end) != 0)
+		return false;
+	while (end < text->bytes && p[end] >= '0' && p[end] <= '9')
+		end++;
+	if (end == strlen(prefix) || text->bytes - end < 2 || memcmp(p + end, "\r\n", 2) != 0)
+		return false;
+	*text = (struct cairn_bytes) { p + end + 2, text->bytes - end - 2 };
+	return true;
+}
+
+static bool is_aof_commands(struct cairn_bytes start)
+{
+	(void)skip_numbered_line(&start, "#TS:");
+	return skip_numbered_line(&start, "*") && skip_numbered_line(&start, "$");
+}
+
+/* Its lines are like "file appendonly.aof.1.base.rdb seq 1 type b". */
+static bool is_aof_manifest(struct cairn_bytes start)
+{
+	char line[LOOK_BYTES], type;
+
+	snprintf(line, sizeof(line), "%.*s", (int)min_u64(start.bytes, LOOK_BYTES),
+		 (const char *)start.data);
+	return !strchr(line, '\t') && sscanf(line, "file %*s seq %*u type %c", &type) == 1;
+}
+
 const struct foreign_file *foreign_file(struct cairn_bytes start)
 {
 	static const struct foreign_file rdb = { "an RDB file",
 						 "run cairnctl kv import FILE without --format" };
+	static const struct foreign_file commands = {
+		"an append-only file of Redis, or other Redis commands", FOREIGN_AOF_FIX
+	};
+	static const struct foreign_file manifest = { "the manifest of Redis's append-only files",
+						      FOREIGN_AOF_FIX };
 	const char *p = start.data;
 
 	if (foreign_is_rdb(start))
 		return &rdb;
+	if (is_aof_commands(start))
+		return &commands;
+	if (is_aof_manifest(start))
+		return &manifest;
 	for (size_t i = 0; i < ARRAY_LEN(marks); i++) {
 		const struct mark *m = &marks[i];
 
@@ -169,8 +211,10 @@ static bool field_read(const json_t *field, bool coded, char *scratch, struct ca
 bool foreign_object(struct cairn_bytes text, char *scratch, bool key_coded, json_t **ret_json,
 		    struct cairn_bytes fields[2])
 {
+	/* Consul's flags may exceed a signed 64-bit integer. */
 	json_t *object =
-		json_loadb(text.data, text.bytes, JSON_ALLOW_NUL | JSON_REJECT_DUPLICATES, NULL);
+		json_loadb(text.data, text.bytes,
+			   JSON_ALLOW_NUL | JSON_REJECT_DUPLICATES | JSON_DECODE_INT_AS_REAL, NULL);
 	struct cairn_bytes key, value;
 
 	if (!object || !field_read(member(object, "key", "Key"), key_coded, scratch, &key) ||

@@ -8,6 +8,8 @@
 
 #include "mgmt/formats/kv_text.h"
 
+#define FOREIGN_AOF_FIX "start a server on the append-only files, and import from that server"
+
 struct foreign_file {
 	const char *what; /* "a gzip file" */
 	const char *cure; /* how to convert it */

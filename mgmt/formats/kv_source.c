@@ -540,9 +540,10 @@ static bool take_header(struct kv_source *s)
 	s->header_padded = s->cells.count > 1 && csv_column(&s->cells, 1).bytes > 0 &&
 			   *(const char *)csv_column(&s->cells, 1).data == ' ';
 	s->header_unnamed = match == COLUMNS_UNNAMED && columns_used(&s->cells) < 2;
-	/* In the usual order, plain values may contain tabs and rows may be escaped. */
-	if (c.key != 0 ||
-	    (!s->keys && (c.value != 1 || (s->format.quoted && c.count > 2u + s->format.version))))
+	if (match == COLUMNS_UNNAMED)
+		c = (struct columns) { .key = 0, .value = 1, .count = columns_used(&s->cells) };
+	/* With only the usual columns, plain values may contain tabs and rows may be escaped. */
+	if (c.key != 0 || (!s->keys && (c.value != 1 || c.count > 2u + s->format.version)))
 		s->columns = c;
 	return true;
 }

@@ -76,7 +76,7 @@ struct kv_source {
 	struct kv_json objects;
 	char *scratch; /* what was base64 */
 	size_t scratch_size;
-	json_t *json;
+	json_t *json;		  /* public: the record as an object, or NULL */
 	bool over;		  /* nothing behind the record is read */
 	const char *wrong;	  /* what the malformed one lacks, if that is known */
 	struct cairn_bytes shown; /* public: of a malformed record, for a message */

@@ -7,15 +7,16 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "mgmt/backup/file/key_set.h"
 #include "mgmt/cli/user.h"
+#include "mgmt/import/import_filter.h"
+#include "mgmt/import/redis/redis_import.h"
+#include "mgmt/import/redis/redis_url.h"
 #include "mgmt/kv/kv_guard.h"
 #include "mgmt/kv/kv_pipe.h"
 #include "mgmt/kv/kv_print.h"
 #include "mgmt/kv/kv_record.h"
 #include "mgmt/kv/kv_signal.h"
-#include "mgmt/import/redis/redis_import.h"
-#include "mgmt/import/redis/redis_url.h"
-#include "mgmt/kv/redis_users.h"
 #include "mgmt/os/clock.h"
 
 #define SILENCE_NS 10000000000ull
@@ -23,10 +24,12 @@
 struct import {
 	struct kv_pipe pipe;
 	struct kv_source in;
+	struct import_filter filter;
+	struct backup_set unsure; /* the keys of which a write may still take effect */
 	FILE *acked;
 	uint64_t records, acknowledged, unknown, failed, large, malformed, header_like;
 	enum cairn_status worst; /* last status of a failed record */
-	bool no_space, acked_broken;
+	bool no_space, acked_broken, is_dry_run;
 };
 
 static void name_malformed(struct import *im)
@@ -49,7 +52,7 @@ static void name_large(struct import *im)
 static void warn_of_columns(const struct kv_source *in)
 {
 	if (in->columns.count > 2)
-		output_note("warning: only columns %u (key) and %u (value) of %u are imported",
+		output_note("importing only columns %u (key) and %u (value) of %u",
 			    in->columns.key + 1, in->columns.value + 1, in->columns.count);
 	else if (in->columns.key == 1)
 		output_note("following the header, column 2 is the key and column 1 is the value");
@@ -77,6 +80,8 @@ static bool import_next(void *user, struct kv_record *record)
 			return wait_for_input(im);
 		if (kv_signal_caught()) /* it may be half a record */
 			break;
+		if (im->records == 0 && !import_filter_accepts_table(&im->filter, in))
+			break;
 		if (++im->records == 1)
 			warn_of_columns(in);
 		if (taken == KV_TAKEN_MALFORMED) {
@@ -101,6 +106,8 @@ static bool import_next(void *user, struct kv_record *record)
 				     "the key is reserved for the records of a log or lease");
 			continue;
 		}
+		if (!import_filter_accepts(&im->filter, in) || im->is_dry_run)
+			continue;
 		if (!kv_record_set(record, in->line, in->key, in->value))
 			output_no_memory();
 		return true;
@@ -108,11 +115,29 @@ static bool import_next(void *user, struct kv_record *record)
 	return false;
 }
 
+/* Returns true if an attempt of an earlier record may still overwrite this one. */
+static bool may_be_overwritten(struct import *im, const struct kv_record *r)
+{
+	const struct backup_record id = { .key = r->key, .key_bytes = (uint16_t)r->key_bytes };
+	bool is_repeated =
+		im->unsure.count != 0 && backup_set_find(&im->unsure, r->key, r->key_bytes);
+	uint64_t *unused;
+
+	if (r->unsure && backup_set_add(&im->unsure, &id, &unused) != 0)
+		output_no_memory();
+	return is_repeated;
+}
+
 static bool import_done(void *user, const struct kv_record *r, const struct cairn_result *result)
 {
 	struct import *im = user;
 	struct cairn_bytes key = { r->key, r->key_bytes }, value = kv_record_value(r, NULL);
 
+	if (may_be_overwritten(im, r) && result->status == CAIRN_OK) {
+		kv_pipe_name(++im->unknown, r->line, key,
+			     "UNKNOWN: an earlier line with this key may still take effect");
+		return true;
+	}
 	if (result->status == CAIRN_UNKNOWN || result->status == CAIRN_EVICTED) {
 		kv_pipe_name(++im->unknown, r->line, key,
 			     result->status == CAIRN_UNKNOWN
@@ -127,9 +152,6 @@ static bool import_done(void *user, const struct kv_record *r, const struct cair
 		return !im->no_space;
 	}
 	im->acknowledged++;
-	if (redis_users_is_key(key))
-		output_note("warning: the imported key " REDIS_USERS_KEY
-			    " replaces all Redis users of this cluster");
 	if (!im->acked)
 		return true;
 	kv_print_record(im->acked, key, value, &result->version);
@@ -152,6 +174,8 @@ static int report(const struct ctl_call *call, const struct import *im, uint64_t
 		(json_int_t)im->malformed, "retries", (json_int_t)retries, "seconds", seconds,
 		"per_second", (json_int_t)((double)im->acknowledged / seconds));
 
+	json_object_set_new(o, "skipped",
+			    json_integer((json_int_t)import_filter_skipped(&im->filter)));
 	return output_record(call, "cairn.import/1", columns, o);
 }
 
@@ -183,6 +207,8 @@ static int verdict(const struct ctl_call *call, const struct import *im)
 				   "CAIRN-0418",
 				   kv_fix(im->worst, "check cairnctl health, then import again"),
 				   "%" PRIu64 " records were not stored", im->failed);
+	int rc = import_filter_verdict(&im->filter);
+
 	if (im->malformed)
 		return output_fail(CTL_EXIT_FAILED, "CAIRN-0419",
 				   "correct those lines; see cairnctl help kv import",
@@ -192,7 +218,7 @@ static int verdict(const struct ctl_call *call, const struct import *im)
 		return output_fail(CTL_EXIT_FAILED, "CAIRN-0406",
 				   "use --skip-large to skip them without an error",
 				   "%" PRIu64 " records are too large and were skipped", im->large);
-	return CTL_EXIT_OK;
+	return rc;
 }
 
 static int open_files(const struct ctl_call *call, struct import *im)
@@ -204,6 +230,8 @@ static int open_files(const struct ctl_call *call, struct import *im)
 	if (rc || im->in.format.rdb)
 		return rc;
 	rc = redis_import_reject_options(call);
+	if (!rc)
+		rc = import_filter_init(&im->filter, call);
 	if (rc)
 		return rc;
 	im->acked = acked ? user_append(acked) : NULL;
@@ -212,6 +240,20 @@ static int open_files(const struct ctl_call *call, struct import *im)
 				   "CAIRN-0417", "specify a file in a writable directory",
 				   "'%s': %s", acked, strerror(errno));
 	return CTL_EXIT_OK;
+}
+
+/* Reads all records without a cluster. */
+static int check_only(const struct ctl_call *call, struct import *im)
+{
+	uint64_t started = clock_now_ms();
+
+	im->is_dry_run = true;
+	(void)import_next(im, NULL);
+	output_note("dry run: nothing was imported");
+	int rc = report(call, im, 0, clock_now_ms() - started), code = verdict(call, im);
+
+	kv_close_source(&im->in);
+	return code ? code : rc;
 }
 
 int kv_import(const struct ctl_call *call)
@@ -238,12 +280,16 @@ int kv_import(const struct ctl_call *call)
 		kv_close_source(&im.in);
 		return rc;
 	}
+	if (!rc && args_option(call, "dry-run"))
+		return check_only(call, &im);
 	if (!rc)
 		rc = kv_pipe_connect(pipe, call);
 	if (!rc)
 		rc = kv_record_open(call, &pipe->history);
 	if (rc)
 		return rc;
+	if (backup_set_init(&im.unsure) != 0)
+		output_no_memory();
 	im.in.reader.brisk = true;
 	pipe->silence_ns = args_option(call, "patience") ? pipe->record_ns : SILENCE_NS;
 	kv_signal_catch();
@@ -254,6 +300,7 @@ int kv_import(const struct ctl_call *call)
 	if (im.acked && fclose(im.acked) != 0)
 		im.acked_broken = true;
 	cairn_close(pipe->target.client);
+	backup_set_free(&im.unsure);
 	rc = report(call, &im, pipe->retries, clock_now_ms() - started);
 	code = kv_record_close(call, pipe->history, verdict(call, &im));
 	kv_close_source(&im.in);

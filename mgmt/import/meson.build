@@ -1,3 +1,3 @@
 # SPDX-License-Identifier: Apache-2.0
-cairnctl_sources += files('kv_import.c')
+cairnctl_sources += files('import_filter.c', 'kv_import.c')
 subdir('redis')

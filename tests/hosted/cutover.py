@@ -37,7 +37,7 @@ def settings(lab, source, where):
     *options, said = created()
     expect(options == ["allkeys-lfu", "Ex"], f"{options}")
     expect(all(text in said for text in ("timeout '300'", "users", "maxmemory 1GiB")), said)
-    said = lab.ctl("kv", "import", "unix://" + where, "--dry-run", code=0).err
+    said = lab.ctl("kv", "import", "unix://" + where, "--dry-run", code=1).err
     expect("allkeys-lfu" in said and "notify-keyspace-events" in said, said)
     source.says("OK", "ACL", "SETUSER", "default", "-config")
     *options, said = created("--eviction", "noeviction")

@@ -99,7 +99,19 @@ def skipped(lab, old, new):
             lab.imports(renamed.url, "--dry-run", importable=1)
             renamed("hexpire", "fields", 9000, "fields", 1, "a")
             lab.imports(renamed.url, "--dry-run", code=1, says="enable HPTTL", field_ttl=1)
-    lab.imports("-", "--dry-run", data=b"k\tv\n", code=2, says="CAIRN-0424")
+    lab.imports("-", "--db", 1, data=b"k\tv\n", code=2, says="CAIRN-0424")
+
+
+def usage(lab, old, _):
+    """A queue that happens to be empty would fail only after the cutover."""
+    old.many([("set", "plain", 1), ("slowlog", "get"), ("save",)])
+    lab.imports(old.url, "--dry-run", importable=1)
+    old.many([("rpush", "queue", 1), ("lpop", "queue")])
+    lab.imports(old.url, "--dry-run", code=1, says="used rpush, but the gateway has no lists")
+    lab.imports(old.url, "--dry-run", "--data-only", importable=1)
+    old.many([("config", "resetstat"), ("config", "set", "notify-keyspace-events", "Ex")])
+    lab.imports(old.url, "--dry-run", code=1, says="CAIRN-0458")
+    lab.imports(old.url, copied=1)
 
 
 def rerun(lab, old, new):
@@ -130,7 +142,7 @@ def pruning(lab, old, new):
     new.many([("select", 3), *(("set", i, 1) for i in range(20))])
     refused = lab.imports(old.url, "--prune", 19, code=1, says="20 keys would be deleted")
     expect(refused.err.count(b"to prune: db 3") == 20, "every key is listed")
-    with proxy(old, "INFO", 2, lambda _: old("del", "b")) as url:
+    with proxy(old, "INFO", 3, lambda _: old("del", "b")) as url:
         lab.imports(url, "--prune", 99, code=5, says="deleted from the source")
     # The keys appear in INFO but in neither scan.
     for code, ttl in (5, ()), (8, ("ex", 9000)):
@@ -151,7 +163,7 @@ def changing(lab, old, new):
     with proxy(old, "SCAN", 2, lambda page: page[1].pop()) as url:
         lab.imports(url, "--prune", 9, code=5, says="SCAN returned only 4", pruned=0)
     edits = [("set", "key:0", "w"), ("del", "key:1"), ("expire", "key:2", 9000), ("set", "new", 1)]
-    with proxy(old, "INFO", 2, lambda _: (old.many(edits), new("del", "key:3"))) as url:
+    with proxy(old, "INFO", 3, lambda _: (old.many(edits), new("del", "key:3"))) as url:
         lab.imports(url, code=5, says="CAIRN-0450", different=5, verified=1)
     old.many([("set", f"brief:{i}", 1, "px", 1 + i // 4) for i in range(2000)])
     lab.imports(old.url, "--prune", 9, different=0)
@@ -325,8 +337,8 @@ def target_faults(lab, old, _):
 def test(build, names):
     with Target(build) as lab:
         lab.up_patient("--shards", 2, "--keys", 10000, "--wal-bytes", "128MiB")
-        for part in (data, skipped, rerun, pruning, changing, access, network, partial_sources,
-                     source_faults, files, unknown_writes, target_faults):
+        for part in (data, skipped, usage, rerun, pruning, changing, access, network,
+                     partial_sources, source_faults, files, unknown_writes, target_faults):
             if names and part.__name__ not in names:
                 continue
             labs.note(part.__name__)

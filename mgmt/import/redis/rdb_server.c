@@ -174,10 +174,9 @@ static int check_remainder(const struct rdb_server *s, struct cairn_bytes rest)
 				   "import the files one at a time",
 				   "'%s' contains several RDB files", s->name);
 	if (rest.bytes >= strlen(select) && memcmp(rest.data, select, strlen(select)) == 0)
-		return output_fail(
-			CTL_EXIT_USAGE, ERROR_RDB_UNUSABLE,
-			"start a server on the append-only files, and import from that server",
-			"'%s' has commands after its RDB data, which would be lost", s->name);
+		return output_fail(CTL_EXIT_USAGE, ERROR_RDB_UNUSABLE, FOREIGN_AOF_FIX,
+				   "'%s' has commands after its RDB data, which would be lost",
+				   s->name);
 	return CTL_EXIT_OK;
 }
 
@@ -454,8 +453,7 @@ int rdb_server_start(struct rdb_server *s, const char *name, const struct kv_rea
 				   name);
 	if (foreign_is_aof_base(start))
 		return output_fail(
-			CTL_EXIT_USAGE, ERROR_RDB_UNUSABLE,
-			"start a server on the append-only files, and import from that server",
+			CTL_EXIT_USAGE, ERROR_RDB_UNUSABLE, FOREIGN_AOF_FIX,
 			"'%s' is the start of an append-only file; later writes would be lost",
 			name);
 	int rc = make_directory(s);

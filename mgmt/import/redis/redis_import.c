@@ -11,6 +11,7 @@
 #include "mgmt/import/redis/rdb_server.h"
 #include "mgmt/import/redis/redis_copy.h"
 #include "mgmt/import/redis/redis_settings.h"
+#include "mgmt/import/redis/redis_usage.h"
 #include "mgmt/kv/kv_signal.h"
 #include "mgmt/redis/data/call.h"
 #include "replication/core/time_units.h"
@@ -34,7 +35,7 @@ static int reject(const struct ctl_call *call, const char *const *names, const c
 int redis_import_reject_options(const struct ctl_call *call)
 {
 	return reject(call,
-		      NAMES("dry-run", "skipped", "db", "into-db", "prune", "cluster-node",
+		      NAMES("data-only", "skipped", "db", "into-db", "prune", "cluster-node",
 			    "cacert", "server-name", "cert", "key"),
 		      "needs a Redis URL or an RDB file");
 }
@@ -42,7 +43,10 @@ int redis_import_reject_options(const struct ctl_call *call)
 static int check_options(const struct ctl_call *call, const struct redis_url *url, bool is_file)
 {
 	const char *name = args_option(call, "server-name");
-	int rc = reject(call, NAMES("acked", "record"), "does not apply to an import from Redis");
+	int rc = reject(
+		call,
+		NAMES("acked", "record", "drop-fields", "drop-ttl", "skip-leased", "redis-users"),
+		"does not apply to an import from Redis");
 
 	if (!rc && !is_file)
 		rc = reject(call, NAMES("format"), "does not apply to a URL");
@@ -165,7 +169,8 @@ static void describe_source(const struct redis_copy *c, bool is_file)
 			    expired);
 }
 
-static void describe_settings(struct redis_copy *c)
+/* Returns the number of settings that applications depend on, and that the gateway lacks. */
+static uint32_t describe_settings(struct redis_copy *c)
 {
 	struct redis_settings s = redis_settings_review(&c->link, &c->info);
 
@@ -181,6 +186,7 @@ static void describe_settings(struct redis_copy *c)
 			"not copied: notify-keyspace-events '%s'; only a hosted database sends "
 			"them",
 			s.events);
+	return (s.policy[0] != 0) + (s.events[0] != 0);
 }
 
 static void set_count(json_t *o, const char *name, uint64_t count)
@@ -302,6 +308,7 @@ static int verdict(const struct ctl_call *call, const struct redis_copy *c)
 static int run(struct redis_copy *c, const struct ctl_call *call, const struct kv_reader *rdb)
 {
 	struct rdb_server server = { 0 };
+	uint32_t lacking = 0;
 	bool complete = false;
 
 	signal(SIGPIPE, SIG_IGN);
@@ -314,7 +321,7 @@ static int run(struct redis_copy *c, const struct ctl_call *call, const struct k
 	if (!rc) {
 		describe_source(c, rdb != NULL);
 		if (!rdb)
-			describe_settings(c);
+			lacking = describe_settings(c) + redis_usage_review(&c->link);
 		complete = redis_copy_run(c);
 	}
 	redis_link_close(&c->link);
@@ -326,6 +333,12 @@ static int run(struct redis_copy *c, const struct ctl_call *call, const struct k
 	rc = report(call, c, complete);
 	int code = complete ? verdict(call, c) : fail_incomplete(c);
 
+	if (complete && c->dry_run && lacking != 0 && !args_option(call, "data-only"))
+		code = output_fail(
+			CTL_EXIT_FAILED, ERROR_SOURCE_NEEDS_MORE,
+			"use cairnctl hosted create --from; if no application needs them, "
+			"pass --data-only",
+			"the source uses %u commands or settings that the gateway lacks", lacking);
 	return code ? code : rc;
 }
 

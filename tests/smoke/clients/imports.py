@@ -47,6 +47,52 @@ def other_files(lab):
     expect(lab.ctl("kv", "get", "five").out == "5\n", "the value, not its code")
 
 
+def losses(lab):
+    """A record whose meaning would change fails the import and its dry run, unless accepted."""
+    def attempt(data, form, *options, error=None):
+        lab.ctl("kv", "del", "--prefix", "loss", "--yes", code=0)
+        for more in ["--dry-run"], []:
+            expect(not lab.ctl("kv", "list", "loss", code=0).out, "the dry run has stored keys")
+            done = lab.ctl("kv", "import", "-", "--format", form, *options, *more, data=data)
+            expect(error in done.err and done.code != 0 if error else done.code == 0, done)
+        return lab.ctl("kv", "export", "loss", code=0).out
+
+    etcd = ('{"header":{},"kvs":[{"key":"bG9zczE=","create_revision":2,"value":"MQ=="},'
+            '{"key":"bG9zczI=","value":"Mg==","lease":7587848943239472133}]}')
+    consul = ('[{"Key":"loss1","Flags":0,"LockIndex":3,"Value":"MQ=="},'
+              '{"Key":"loss2","Value":"Mg==",%s}]')
+    first, both = "loss1\t1\n", "loss1\t1\nloss2\t2\n"
+    for data, form in (etcd, "etcd"), (consul % '"Session":"adf4238a"', "consul"):
+        expect(attempt(data, form, error="--skip-leased") == first, form)
+        expect(attempt(data, form, "--skip-leased") == first, form)
+        expect(attempt(data, form, "--drop-ttl") == both, form)
+    for data, form, stored in (
+            (consul % '"Flags":16210313421097356768', "consul", first),
+            ('{"key":"loss1","value":"1"} {"key":"loss2","value":"2","ttl":5}', "json", first),
+            ("key\tvalue\tday\nloss1\t1\tMon\nloss2\t2\tTue\n", "tsv,header", ""),
+            ("a\tb\tc\nloss1\t1\tMon\nloss2\t2\tTue\n", "tsv,header", ""),
+            ("day,key,value\nMon,loss1,1\nTue,loss2,2\n", "csv,header", "")):
+        expect(attempt(data, form, error="--drop-fields") == stored, data)
+        expect(attempt(data, form, "--drop-fields") == both, data)
+    for data in ("*2\r\n$6\r\nSELECT\r\n$1\r\n0\r\n", "#TS:1\r\n*1\r\n$5\r\nMULTI\r\n",
+                 "file appendonly.aof.1.base.rdb seq 1 type b\n"):
+        said = lab.error("CAIRN-0428", 2, "kv", "import", "-", data=data).err
+        expect("append-only" in said, said)
+    lab.histories.clear()  # it has no record of the deletions
+
+
+def internal_keys(lab):
+    lab.ctl("redis", "--", "acl", "setuser", "shop", "on", ">secret", code=0)
+    expect(".redis/" not in lab.ctl("kv", "export", code=0).out, "the export has internal keys")
+    users = lab.ctl("kv", "export", ".redis/users", code=0).out
+    lab.ctl("redis", "--", "acl", "deluser", "shop", code=0)
+    for options in [], ["--redis-users"]:
+        lab.ctl("kv", "import", "-", *options, data=users, code=0)
+        stored = lab.ctl("kv", "get", ".redis/users").out
+        expect(("shop" in stored) == bool(options), f"{options}: {stored}")
+    lab.histories.clear()  # it has no record of the gateway's writes
+
+
 def slow_pipe(lab):
     """Each record is stored when it comes, and what was stored is on record by then."""
     acked = lab.path("slow.acked")
@@ -167,7 +213,7 @@ def test(build, _args):
     with Lab(build) as lab:
         lab.up("--nodes", 1)
         for step in (other_files, slow_pipe, paused, nobody_there, control_characters, prefixes,
-                     in_a_loop):
+                     in_a_loop, losses, internal_keys):
             note(f"imports: {step.__name__}")
             step(lab)
 

@@ -411,7 +411,7 @@ def gateway(lab):
     lease = lab.out("lease", "grant", "1h")
     kept, detached = ["append", "float", "multi", "x" * 300], ["getex", "persist", "queued", "set"]
     lab.out("kv", "txn", "-", data="".join(f"put {k} 1 lease {lease}\n" for k in kept + detached))
-    expect("omits TTLs, so 8 of" in lab.ctl("kv", "export", code=0).err, "the export's warning")
+    expect("omits TTLs, so 8 of" in lab.ctl("kv", "export", code=1).err, "the export's error")
     until(lambda: redis("ttl float")[0] == ":-1", 60, "an attached key reports no TTL")
     for command in "incrbyfloat float 1", "append append 1", f"setrange {kept[3]} 1000 v":
         redis(command)

@@ -69,7 +69,8 @@ def ttls(lab):
     expect("TTL" not in lab.ctl("kv", "export", "timed", code=0).err, "no TTLs, no warning")
     for size in 1, 20000:
         lab.ctl("kv", "put", f"timed{size}", "x" * size, "--ttl", "1h", code=0)
-    expect("omits TTLs, so 2 of" in lab.ctl("kv", "export", "timed", code=0).err, "export warns")
+    expect("omits TTLs, so 2 of" in lab.ctl("kv", "export", "timed", code=1).err, "export fails")
+    expect(lab.ctl("kv", "export", "timed", "--drop-ttl", code=0).out.count("\n") == 3, "accepted")
 
 
 def users(lab):
