@@ -14,6 +14,7 @@
 #define ANSWER_MS  3000u
 #define POLL_MS	   2u
 #define NAME_BYTES 31u
+#define TRUNCATED  " [truncated]"
 
 static bool is_plain(char c)
 {
@@ -35,7 +36,9 @@ static void add(char out[AUDIT_TEXT_BYTES], const char *before, const char *word
 {
 	size_t n = strlen(out);
 
-	snprintf(out + n, AUDIT_TEXT_BYTES - n, "%s%s", before, word);
+	if ((size_t)snprintf(out + n, AUDIT_TEXT_BYTES - n, "%s%s", before, word) >=
+	    AUDIT_TEXT_BYTES - n)
+		memcpy(out + AUDIT_TEXT_BYTES - sizeof(TRUNCATED), TRUNCATED, sizeof(TRUNCATED));
 }
 
 /* Returns true if the argument may contain a password, although it is not a VALUE. */

@@ -8,7 +8,7 @@
 
 #include "mgmt/cli/args.h"
 
-#define AUDIT_TEXT_BYTES 128u
+#define AUDIT_TEXT_BYTES 127u
 
 /* audit_name_ok: letters, digits and -._@+, 1 to 31 of them. */
 bool audit_name_ok(const char *name);

@@ -41,6 +41,8 @@ def hint(lab):
 def log_fields(lab):
     lab.ctl("kv", "put", NAME[:-2], "1", code=0)
     lab.ctl("--host", "node", "kv", "del", NAME[:-2], code=0)
+    lab.ctl("--host", "node", "kv", "put", "x" * 200, "1", code=0)
+    lab.ctl("--host", "node", "kv", "del", "x" * 200, code=0)
     lab.ctl("redis", "--", "acl", "setuser", 'u"=count', "on", ">secret", code=0)
     lab.ctl("redis", "--", "auth", 'u"=count', "wrong")
     log = Path(lab.dir, "node0", "cairnd.log")
@@ -51,6 +53,7 @@ def log_fields(lab):
         expect(all(len(field) == 2 for field in fields) and len(dict(fields)) == len(fields), line)
         records.append(dict(fields))
     expect(any(r.get("text") == f"ops: kv del {NAME[:-2]}" for r in records), f"audit: {records}")
+    expect(any(r.get("text", "").endswith("x [truncated]") for r in records), "a long command")
     expect(any(r.get("user") == 'u"=count' for r in records), f"failed login: {records}")
 
 
@@ -66,7 +69,7 @@ def backups(lab):
     lab.ctl("lab", "down", code=0)
     lab.up(*SMALL)
     lab.ctl("backups", "restore", destination, code=0)
-    expect(lab.ctl("kv", "export", "--start", "a", code=0).out == "kept\t1\nlater\t2\n", "restored")
+    expect(lab.ctl("kv", "export", code=0).out == "kept\t1\nlater\t2\n", "the restored keys")
     lab.histories.clear()  # a history has no record of the restore
     others = [name for name in os.listdir(lab.tmp) if name.startswith("backups ")]
     expect(others == ["backups " + NAME], f"rclone has used other directories: {others}")
