@@ -38,6 +38,7 @@ struct redis_report {
 	uint64_t routed[TXN_REASONS]; /* also summed */
 	uint64_t limits;	      /* REDIS_REPORT_AT_* */
 	uint64_t is_unverifiable;     /* 1 if the certificate does not cover the announced host */
+	uint64_t certificate_fingerprint; /* its first 64 bits, or 0 */
 };
 
 _Static_assert(sizeof(struct redis_report) <= REDIS_REPORT_BYTES, "a report must fit its slot");

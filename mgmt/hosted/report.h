@@ -62,6 +62,8 @@ struct hosted_report {
 	uint64_t throttled_ms; /* time in which commands waited for space in the log */
 	uint64_t repairs;      /* of standbys that differed from the owner */
 	uint64_t evicted_keys;
+
+	uint64_t certificate_fingerprint; /* its first 64 bits, or 0 */
 };
 
 _Static_assert(sizeof(struct hosted_report) <= HOSTED_REPORT_BYTES, "a report must fit its slot");

@@ -2,6 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """access.py BUILD_DIR: what clients and the server may do. Users, denied commands, TLS, the rules
 for non-loopback addresses, and the server's confinement."""
+import hashlib
 import os
 import socket
 import ssl
@@ -97,10 +98,16 @@ def limited_users(lab, database):
 
 
 def tls(lab, database):
+    def certify():
+        """Returns the start of the new certificate's fingerprint."""
+        subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt",
+                        "ec_paramgen_curve:prime256v1", "-nodes", "-subj", "/CN=cairn", "-keyout",
+                        path, "-out", path], check=True, capture_output=True)
+        encoded = subprocess.check_output(["openssl", "x509", "-in", path, "-outform", "der"])
+        return hashlib.sha256(encoded).hexdigest()[:16]
+
     path, port = lab.path("server.pem"), free_port()
-    subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt",
-                    "ec_paramgen_curve:prime256v1", "-nodes", "-subj", "/CN=cairn", "-keyout", path,
-                    "-out", path], check=True, capture_output=True)
+    certify()
     context = ssl.create_default_context(cafile=path)
     context.check_hostname = False
     lab.configure([0], tls_cert=f'"{path}"', tls_listen=f'"127.0.0.1:{free_port()}"')
@@ -114,6 +121,10 @@ def tls(lab, database):
         client.says("OK", "QUIT")
         expect(client.has_ended(), "the connection is closed after QUIT")
     expect(answers(database.address(0, port), "PING") is None, "the TLS port refuses plain text")
+    renewed = certify()
+    until(lambda: lab.ctl("api", "/v1/status", code=0).json()["certificates"] ==
+          [{"database": name, "fingerprint": renewed} for name in (None, "jobs")], 60,
+          "both services report the renewed certificate")
 
 
 def other_machines(lab, database):

@@ -134,6 +134,24 @@ def await_tls(desk, name):
     until(lambda: desk.shell(PING.format(name), code=None).stdout == "PONG\n", 60, f"TLS on {name}")
 
 
+def renew(desk, servers):
+    """The command refuses what the gateway would, and ends when the gateway has the certificate."""
+    desk.shell("openssl x509 -in server.pem -signkey server.key -days -1 > expired.pem && "
+               "cat server.pem expired.pem > chain.pem && "
+               "(cat server.pem && head -3 server.pem && tail -1 server.pem) > damaged.pem && "
+               "openssl req -x509 -newkey rsa:512 -nodes -subj /CN=a -keyout weak.key > weak.pem")
+    for words, text in (("chain.pem server.key", "of the chain has expired"),
+                        ("damaged.pem server.key", "CAIRN-0934"),
+                        ("server.pem server.key --ca damaged.pem", "'damaged.pem'"),
+                        ("weak.pem weak.key", "too small")):
+        refused(desk, servers, f"cairnctl cluster tls {words}", 2, text)
+    certify(desk, "node0", "node1")
+    gateway = report(desk, "api /v1/status --host alice@node0")["redis"]["pid"]
+    servers[0].shell(f"kill -STOP {gateway}; (sleep 1.5; kill -CONT {gateway}) > /dev/null 2>&1 &")
+    ctl(desk, "cluster tls server.pem server.key")
+    desk.shell("openssl s_client -connect node0:6380 < /dev/null | openssl x509 | cmp - server.pem")
+
+
 def test_tls(desk, servers):
     """A new node has the listeners and the certificate of the others, or is refused."""
     desk.shell(f"cairnctl cluster create alice@node0 {SMALL} --redis")
@@ -143,8 +161,7 @@ def test_tls(desk, servers):
     await_tls(desk, "node0")
     add = "cairnctl cluster add alice@node1"
     refused(desk, servers, add, 5, "names node0 but not node1")
-    certify(desk, "node0", "node1")
-    ctl(desk, "cluster tls server.pem server.key")
+    renew(desk, servers)
     ctl(desk, f"config set metrics.listen={servers[0].address}:7391 redis.announce=cache.example")
     refused(desk, servers, add, 5, "--set redis.announce=VALUE")
     ctl(desk, "config set redis.announce=node0")

@@ -786,9 +786,9 @@ static int roll_out(const struct ctl_call *call, json_t *settings, json_t *tls,
 		json_decref(o.node[n].plan);
 	}
 	restart_close(&o.restart);
-	if (rc || dry_run)
+	if (rc || dry_run || tls)
 		return rc;
-	return change_report(call, o.changed || o.absent || tls ? "applied" : "nothing to change",
+	return change_report(call, o.changed || o.absent ? "applied" : "nothing to change",
 			     began_ms);
 }
 

@@ -17,7 +17,8 @@ int config_rollout(const struct ctl_call *call, json_t *settings);
 
 /*
  * Likewise for `cairnctl cluster tls`. `settings` has an object for each node ID, or null for a
- * node that is to derive its settings from `tls` (shared_settings.h) when it returns.
+ * node that is to derive its settings from `tls` (shared_settings.h) when it returns. The caller
+ * reports success.
  */
 int config_rollout_tls(const struct ctl_call *call, json_t *settings, json_t *tls);
 

@@ -4,15 +4,23 @@
 #define CAIRN_MGMT_CAIRNCTL_PROVISION_CERTIFICATE_H
 
 #include <stdbool.h>
+#include <stdint.h>
 
-/*
- * Reads a server's certificate chain and its private key into one text, from the pool. If
- * `key_path` is NULL, the key is in the same file. Prints any error and returns an exit code.
- */
-int certificate_read(const char *path, const char *key_path, const char **ret_text);
+struct certificate_paths {
+	const char *certificate;
+	const char *key;	 /* NULL if it is in the certificate's file */
+	const char *authorities; /* of the clients, or NULL */
+};
 
-/* Likewise reads the certificates of authorities. */
-int certificate_read_authorities(const char *path, const char **ret_text);
+/* The texts belong to the pool. */
+struct certificate_files {
+	const char *certificate; /* with its chain and private key */
+	const char *authorities; /* or NULL */
+	uint64_t fingerprint;	 /* see tls_files_fingerprint */
+};
+
+/* Reads files that a server would accept now. Prints any error and returns an exit code. */
+int certificate_read(struct certificate_paths paths, struct certificate_files *ret_files);
 
 /* Returns true if the first certificate is valid for the host name or IP address. */
 bool certificate_covers(const char *text, const char *name);

@@ -148,7 +148,9 @@ static int check_software(const struct extend *e)
 
 static int configure(struct extend *e)
 {
-	const char *path = args_option(e->call, "certificate"), *certificate;
+	const char *path = args_option(e->call, "certificate");
+	const struct certificate_paths paths = { .certificate = path };
+	struct certificate_files own;
 	uint64_t shards = ask_number(json_object_get(e->status, CTL_FIELD_SHARDS), "count");
 	json_t *settings;
 	int rc = fleet_files(&e->model, &e->files);
@@ -157,8 +159,8 @@ static int configure(struct extend *e)
 		return output_fail(CTL_EXIT_USAGE, ERROR_PLAN_INVALID,
 				   "omit it, and run cairnctl cluster tls afterwards",
 				   "--certificate was given, but the cluster does not use TLS");
-	if (!rc && path && !(rc = certificate_read(path, NULL, &certificate)))
-		json_object_set_new(e->files, SHARED_CERTIFICATE, json_string(certificate));
+	if (!rc && path && !(rc = certificate_read(paths, &own)))
+		json_object_set_new(e->files, SHARED_CERTIFICATE, json_string(own.certificate));
 	if (!rc)
 		rc = inherit_settings(&e->model, &e->host, e->overrides, e->files, &settings);
 	if (rc)

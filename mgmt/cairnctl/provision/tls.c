@@ -1,5 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* `cairnctl cluster tls`: stores a certificate in the cluster, and then opens the TLS ports. */
+#include <inttypes.h>
+#include <string.h>
+
 #include "mgmt/cairnctl/config/config_rollout.h"
 #include "mgmt/cairnctl/provision/certificate.h"
 #include "mgmt/cairnctl/provision/plan.h"
@@ -7,25 +10,17 @@
 #include "mgmt/cairnctl/provision/publish.h"
 #include "mgmt/cairnctl/provision/step.h"
 #include "mgmt/cli/ask.h"
+#include "mgmt/cli/change.h"
+#include "mgmt/cli/members.h"
 #include "mgmt/cli/pool.h"
 #include "mgmt/common/error_id.h"
 #include "mgmt/common/service_address.h"
+#include "mgmt/kv/kv_signal.h"
+#include "mgmt/os/waiter.h"
 #include "mgmt/shared/shared_settings.h"
 
-static int read_files(const struct ctl_call *call, json_t **ret_files)
-{
-	const char *certificate, *authorities = NULL, *ca = args_option(call, "ca");
-	int rc =
-		certificate_read(call->argument[0],
-				 call->argument_count > 1 ? call->argument[1] : NULL, &certificate);
-
-	if (!rc && ca)
-		rc = certificate_read_authorities(ca, &authorities);
-	if (!rc)
-		*ret_files = pool_keep(json_pack("{s:s, s:s*}", SHARED_CERTIFICATE, certificate,
-						 SHARED_CLIENT_CA, authorities));
-	return rc;
-}
+#define LOAD_MS 20000u
+#define POLL_MS 200u
 
 static int inspect(struct publish *p)
 {
@@ -43,14 +38,13 @@ static int inspect(struct publish *p)
 	return CTL_EXIT_OK;
 }
 
-static void check_addresses(const struct publish *p, const json_t *files)
+static void check_addresses(const struct publish *p, const char *certificate)
 {
 	struct service_address list[SERVICE_ADDRESSES_MAX];
 	char ip[16];
 
 	for (int i = service_address_list(plan_parsed(p->hosts->settings), list); i-- > 0;)
-		if (!certificate_covers(ask_text(files, SHARED_CERTIFICATE, ""),
-					config_ip_text(list[i].ip, ip)))
+		if (!certificate_covers(certificate, config_ip_text(list[i].ip, ip)))
 			output_note(
 				"the certificate does not cover the service address %s, so its "
 				"clients need a host name that it covers",
@@ -80,27 +74,83 @@ static int open_ports(const struct ctl_call *call, const struct publish *p, uint
 	return rc;
 }
 
+/* Names a running service that has not loaded the certificate, or returns NULL. */
+static const char *find_outdated(const struct publish *p, const char *fingerprint)
+{
+	uint32_t answered;
+	const json_t *statuses = pool_keep(ask_all(p->sockets, CTL_PATH_STATUS, &answered));
+	const json_t *status, *service;
+	size_t i, j;
+
+	json_array_foreach(statuses, i, status)
+	{
+		const char *node = ask_text(json_object_get(status, CTL_FIELD_NODE), "name", "?");
+
+		json_array_foreach(json_object_get(status, "certificates"), j, service)
+		{
+			const char *database = ask_text(service, "database", NULL);
+
+			if (strcmp(ask_text(service, "fingerprint", ""), fingerprint) == 0)
+				continue;
+			return database ? pool_text("the database %s on %s", database, node)
+					: pool_text("the gateway on %s", node);
+		}
+	}
+	return NULL;
+}
+
+/* A server may still refuse the files, for example because of its clock or its OpenSSL. */
+static int await_services(const struct publish *p, uint64_t fingerprint)
+{
+	const char *wanted = pool_text("%016" PRIx64, fingerprint), *outdated;
+	struct waiter waiter = waiter_start(LOAD_MS, POLL_MS);
+
+	kv_signal_release();
+	while ((outdated = find_outdated(p, wanted)) != NULL)
+		if (!waiter_pause(&waiter))
+			return output_fail(CTL_EXIT_FAILED, ERROR_CERTIFICATE_UNUSED,
+					   "run cairnctl health to see the cause",
+					   "the certificate is stored, but %s does not use it",
+					   outdated);
+	for (const struct fleet_host *h = p->hosts; h < p->hosts + p->count; h++)
+		output_note("%s: the certificate is in effect", members_name(p->status, h->node));
+	return CTL_EXIT_OK;
+}
+
+static int store(struct publish *p, const struct certificate_files *files)
+{
+	json_t *request = pool_keep(json_pack(
+		"{s:s, s:{s:s, s:s*}, s:b}", "cluster", ask_text(p->hosts->facts, "cluster", ""),
+		"files", SHARED_CERTIFICATE, files->certificate, SHARED_CLIENT_CA,
+		files->authorities, "publish", true));
+
+	return publish_change(p, "files", request, NULL);
+}
+
 int provision_tls(const struct ctl_call *call)
 {
-	json_t *files = NULL;
+	const struct certificate_paths paths = { call->argument[0],
+						 call->argument_count > 1 ? call->argument[1]
+									  : NULL,
+						 args_option(call, "ca") };
+	struct certificate_files files;
 	struct publish p;
-	uint64_t port = 0;
+	uint64_t port = 0, began_ms = clock_now_ms();
 	int rc = args_number(call, "port", (struct ctl_range) { 1, UINT16_MAX }, &port);
 
 	if (!rc)
-		rc = read_files(call, &files);
+		rc = certificate_read(paths, &files);
 	if (!rc)
 		rc = publish_open(call, &p);
 	if (!rc)
 		rc = inspect(&p);
+	if (rc)
+		return rc;
+	check_addresses(&p, files.certificate);
+	rc = store(&p, &files);
 	if (!rc)
-		check_addresses(&p, files);
+		rc = open_ports(call, &p, port);
 	if (!rc)
-		rc = publish_change(&p, "files",
-				    pool_keep(json_pack("{s:s, s:O, s:b}", "cluster",
-							ask_text(p.hosts->facts, "cluster", ""),
-							"files", files, "publish", true)),
-				    args_option(call, "ca") ? "the certificate with its client CA"
-							    : "the certificate");
-	return rc ? rc : open_ports(call, &p, port);
+		rc = await_services(&p, files.fingerprint);
+	return rc ? rc : change_report(call, "applied", began_ms);
 }

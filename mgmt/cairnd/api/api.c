@@ -6,6 +6,7 @@
 
 #include "dataplane/port/netdev_device.h"
 #include "mgmt/cairnd/api/api_capacity.h"
+#include "mgmt/cairnd/api/api_certificates.h"
 #include "mgmt/cairnd/api/api_hosted.h"
 #include "mgmt/cairnd/api/api_ports.h"
 #include "mgmt/cairnd/node/verification.h"
@@ -249,6 +250,7 @@ json_t *api_status(const struct api_view *view)
 		api_set(object, CTL_FIELD_LOCAL, status_local(view->local));
 	if (api_has_redis(view))
 		api_set(object, CTL_FIELD_REDIS, api_redis_status(view));
+	api_set(object, "certificates", api_certificates(view));
 	api_set(object, "ports", api_ports(view));
 	api_set(object, CTL_FIELD_AUTH, api_auth_status(view, &totals));
 	api_set(object, CTL_FIELD_READ_MODE, api_read_mode(view));

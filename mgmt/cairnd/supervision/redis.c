@@ -78,6 +78,8 @@ static void add_report(struct redis_report *total, const struct redis_report *re
 	total->cut_off |= report->cut_off;
 	if (total->certificate_expires_s == 0)
 		total->certificate_expires_s = report->certificate_expires_s;
+	if (total->certificate_fingerprint == 0)
+		total->certificate_fingerprint = report->certificate_fingerprint;
 }
 
 static void read_reports(struct redis *r, uint64_t elapsed_ns)

@@ -208,6 +208,7 @@ void status_publish(struct host *h)
 				  : 0,
 		.busy_ms = admin_busy_ns(h) / NSEC_PER_MSEC,
 		.certificate_expires_s = tls->context ? (uint64_t)max_i64(tls->valid.until, 1) : 0,
+		.certificate_fingerprint = tls->fingerprint,
 		.memory_bytes = info->memory_bytes,
 		.memory_bytes_max = h->definition.memory_bytes,
 		.resident_bytes = info->resident_bytes,

@@ -1,2 +1,3 @@
 # SPDX-License-Identifier: Apache-2.0
-redis_shared_sources += files('batch_io.c', 'socket.c', 'stream.c', 'tls.c')
+redis_shared_sources += files('batch_io.c', 'socket.c', 'stream.c', 'tls.c', 'tls_files.c')
+cairnctl_sources += files('tls_files.c')

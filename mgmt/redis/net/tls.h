@@ -7,18 +7,15 @@
 #include <stdbool.h>
 
 #include "mgmt/common/config.h"
-
-/* The period in which every certificate of a chain is valid, in Unix time. */
-struct tls_validity {
-	int64_t from, until;
-};
+#include "mgmt/redis/net/tls_files.h"
 
 struct tls {
 	const struct config *config;
 	SSL_CTX *context;	   /* NULL until a certificate has been loaded */
 	struct tls_validity valid; /* of `context` */
+	uint64_t fingerprint;	   /* of its certificate, or 0 */
 	int64_t retry_at;	   /* when a postponed certificate becomes valid, or 0 */
-	uint64_t stamp;		   /* fingerprint of the files at the last attempt */
+	uint64_t stamp;		   /* identifies the files of the last attempt */
 	struct problem problem;	   /* why that attempt failed, or PROBLEM_NONE */
 };
 

@@ -79,6 +79,7 @@ static void publish(struct alarm *t)
 	struct redis_report report = {
 		.certificate_expires_s =
 			r->tls && r->tls->context ? (uint64_t)max_i64(r->tls->valid.until, 1) : 0,
+		.certificate_fingerprint = r->tls ? r->tls->fingerprint : 0,
 		.cut_off = g->cut_off,
 		.connections = g->connection_count,
 		.connections_max = r->listeners ? g->settings.connections_max : 0,
