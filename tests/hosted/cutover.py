@@ -66,6 +66,16 @@ def writers(lab, source, where):
            "every write was copied")
 
 
+def saving(lab, source, where):
+    """A save resets the count of writes, so only a copy that follows the source can be verified."""
+    source.many([("SET", "n", 1), ("CONFIG", "SET", "repl-diskless-sync", "no")])
+    eventually(lambda: expect(int(source("TIME")[0]) > source("LASTSAVE"), "a later second"))
+    said = lab.error("CAIRN-0447", 8, *create("unix://" + where)).err
+    expect("may have later writes" in said, said)
+    delete(lab)
+    lab.ctl(*create("unix://" + where, "--follow"), data="\n", code=0)
+
+
 def slow_load(lab, source, where):
     """Only the temporary server has --databases among its arguments."""
     slow = pathlib.Path(lab.path("slow-server"))
@@ -132,7 +142,7 @@ def conversion(lab, source, where):
 
 
 def test(build, args):
-    for part in args or ("settings", "writers", "slow_load", "conversion"):
+    for part in args or ("settings", "writers", "saving", "slow_load", "conversion"):
         with Lab(build) as lab:
             lab.up("--nodes", 1, servers=["valkey"])
             where = start(lab, lab.newest_redis(), "source")

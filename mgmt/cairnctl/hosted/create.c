@@ -334,9 +334,14 @@ static int check_source(const struct manager *m, const struct redis_activity *co
 	if (rdb_source_read_activity(m->call, true, &now) == CTL_EXIT_OK)
 		verdict = redis_activity_between(copied, &now);
 	if (verdict == REDIS_ACTIVITY_UNKNOWN)
-		output_note(
-			"warning: cannot verify that the source has had no writes since the copy, "
-			"because it has saved, restarted, failed over or stopped responding");
+		return output_fail(CTL_EXIT_WARNINGS, ERROR_SOURCE_CHANGING,
+				   "use the database if all clients had stopped; otherwise delete "
+				   "it, and create "
+				   "it again with --follow",
+				   "%s was created, but the source may have later writes, because "
+				   "it has saved, "
+				   "restarted, failed over or stopped responding since the copy",
+				   m->name);
 	if (verdict != REDIS_ACTIVITY_WRITTEN)
 		return CTL_EXIT_OK;
 	return output_fail(
