@@ -77,7 +77,9 @@ def unmounted(lab, _):
     """A directory that disappears just before an upload is not created again."""
     share, wrapper = Path(lab.path("share")), Path(lab.path("rclone"))
     share.mkdir()
-    wrapper.write_text(f'#!/bin/sh\n{shutil.which("rclone")} "$@" && mv {share} {share}.gone\n')
+    # The first listing looks for the backup key, and the second precedes the upload.
+    wrapper.write_text(f'#!/bin/sh\n{shutil.which("rclone")} "$@" || exit\n'
+                       f'mkdir {share}.listed || mv {share} {share}.gone\n')
     wrapper.chmod(0o755)
     lab.error("CAIRN-0940", 1, "backups", "take", share,
               env={"PATH": f"{lab.tmp}:{lab.env['PATH']}"})
