@@ -516,7 +516,8 @@ static const struct ctl_command commands[] = {
 	 "  unix://[USER:PASSWORD@]/PATH\n"
 	 "  an RDB file, which needs redis-server, valkey-server or CAIRN_REDIS_SERVER\n"
 	 "CAIRN_REDIS_USER and CAIRN_REDIS_PASSWORD supply missing credentials. Exits\n"
-	 "with 1 if any key was skipped, or 5 if verification found a difference.\n"
+	 "with 1 if any key was skipped, 5 if verification found a difference, or 8 if\n"
+	 "the cluster has keys that the source lacks.\n"
 	 "In database 0, --prune also deletes keys written with libcairn or cairnctl.\n"
 	 "--prune 0 imports, and lists the keys to prune without deleting them.",
 	 options_import, kv_import, 1, 1, CTL_CHANGES},

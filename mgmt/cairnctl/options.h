@@ -355,6 +355,7 @@ static const struct ctl_option options_import[] = {
 	{"skip-leased", NULL, "etcd, Consul: omit keys that have a lease or session", 0},
 	{"drop-ttl", NULL, "etcd, Consul: import such keys as permanent keys", 0},
 	{"redis-users", NULL, "let the key .redis/users replace all Redis users", 0},
+	{"keep-extra", NULL, "Redis: accept keys that exist only in the cluster", 0},
 	{"data-only", NULL, "Redis: let --dry-run ignore the commands and settings in use", 0},
 	{"skipped", "FILE", "Redis: append the skipped keys to FILE as JSON lines", 0},
 	{"db", "N", "Redis: import only this database (default: all)", 0},

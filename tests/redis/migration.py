@@ -118,7 +118,8 @@ def rerun(lab, old, new):
     old.many([("mset", "a", 1, "b", 1, "c", 1, "d", 1), ("expire", "c", 9000)])
     lab.imports(old.url, copied=4)
     old.many([("set", "a", 2), ("del", "b"), ("persist", "c")])
-    lab.imports(old.url, copied=2, unchanged=1, extra=1, says="'b': exists only in the cluster")
+    lab.imports(old.url, code=8, copied=2, unchanged=1, extra=1, says="'b': exists only in")
+    lab.imports(old.url, "--keep-extra", unchanged=3, extra=1)
     new.many([("acl", "setuser", "kept"), ("select", 1), ("set", "other", 1), ("select", 0)])
     old.many([("select", 1), ("set", "a", 1)])
     lab.imports(old.url, "--db", 0, "--prune", 9, pruned=1)
@@ -136,7 +137,7 @@ def pruning(lab, old, new):
     lab.imports(old.url, "--prune", code=2)
     for option in "--dry-run", "--cluster-node":
         lab.imports(old.url, "--prune", 9, option, code=2, says="cannot be combined")
-    lab.imports(old.url, "--prune", 9, copied=3, pruned=0, extra=1)
+    lab.imports(old.url, "--prune", 9, code=8, copied=3, pruned=0, extra=1)
     lab.imports(old.url, "--cluster-node", unchecked=1, says="not checked")
     new.says(b"v", "get", "native")
     new.many([("select", 3), *(("set", i, 1) for i in range(20))])
@@ -150,7 +151,7 @@ def pruning(lab, old, new):
             lab.imports(url, "--prune", 99, code=code, says="nothing was pruned")
         old("del", "hidden")
     new.says(23, "dbsize")
-    lab.imports(old.url, "--prune", 21, pruned=21, extra=1)
+    lab.imports(old.url, "--prune", 21, "--keep-extra", pruned=21, extra=1)
     new.says(2, "dbsize")
     old("set", "a", bytes(MIB + 1))
     lab.imports(old.url, "--skip-large", code=5, says="the cluster has another value")
@@ -170,7 +171,7 @@ def changing(lab, old, new):
     labs.until(lambda: not any(new("exists", key) for key in new("keys", "brief:*")), 30, "expiry")
     old.many([("flushall",), ("set", "delayed", 1, "ex", 300)])
     with proxy(old, "PTTL", 1, lambda _: time.sleep(4)) as url:
-        lab.imports(url, verified=1)
+        lab.imports(url, "--keep-extra", verified=1)
 
 
 def access(lab, old, _):
@@ -232,7 +233,7 @@ def network(lab, old, _):
         lab.imports(f"redis://{name}:{port}", code=6, says="rediss://")
 
 
-def partial_sources(lab, old, _):
+def partial_sources(lab, old, new):
     with Source(lab, "--sentinel") as sentinel:
         lab.imports(sentinel.url, code=1, says="is a Sentinel")
     with Source(lab, "--cluster-enabled", "yes", "--cluster-port", free_port()) as node:
@@ -240,6 +241,7 @@ def partial_sources(lab, old, _):
         labs.until(lambda: node("set", "slot", 1) == "OK", 30, "the Redis Cluster serves")
         lab.imports(node.url, code=1, says="--cluster-node")
         lab.imports(node.url, "--cluster-node", copied=1)
+        new.says(1, "del", "slot")
     port = free_port()
     old.fill(3000)
     old.many([("save",), ("config", "set", "port", port, "repl-diskless-sync-delay", 0)])

@@ -35,8 +35,8 @@ static int reject(const struct ctl_call *call, const char *const *names, const c
 int redis_import_reject_options(const struct ctl_call *call)
 {
 	return reject(call,
-		      NAMES("data-only", "skipped", "db", "into-db", "prune", "cluster-node",
-			    "cacert", "server-name", "cert", "key"),
+		      NAMES("data-only", "skipped", "db", "into-db", "prune", "keep-extra",
+			    "cluster-node", "cacert", "server-name", "cert", "key"),
 		      "needs a Redis URL or an RDB file");
 }
 
@@ -272,11 +272,13 @@ static int verdict(const struct ctl_call *call, const struct redis_copy *c)
 	uint64_t excused = args_option(call, "skip-large") ? n->skipped_for[REDIS_TOO_LARGE] : 0;
 	int rc = CTL_EXIT_OK;
 
-	if (n->extra)
-		output_note("warning: %" PRIu64
-			    " keys exist only in the cluster; they belong to other applications or "
-			    "remain from an earlier import",
-			    n->extra);
+	if (n->extra && !args_option(call, "keep-extra"))
+		rc = output_fail(
+			CTL_EXIT_WARNINGS, ERROR_IMPORT_DIFFERS,
+			"delete them, for example with --prune, if they remain from an earlier "
+			"import; if they belong to other applications, pass --keep-extra",
+			"the copy is complete, but %" PRIu64 " keys exist only in the cluster",
+			n->extra);
 	if (n->unchecked)
 		output_note("warning: %" PRIu64
 			    " keys in the cluster were not checked; they come from other sources "
