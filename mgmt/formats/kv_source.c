@@ -534,8 +534,12 @@ static bool take_header(struct kv_source *s)
 			"as records";
 	else if (has_bare_cr(s))
 		s->wrong = "lines that end in LF; add ',cr' to the format";
+	else if (!s->format.quoted && s->reader.line[0] == '"')
+		s->wrong = "a header without quotation marks; add ',quoted' to the format";
 	else if (match == COLUMNS_AMBIGUOUS)
 		s->wrong = "a header with one column named 'key' and one named 'value'";
+	s->format.crlf |=
+		s->reader.line_bytes > 0 && s->reader.line[s->reader.line_bytes - 1] == '\r';
 	s->format.header = false;
 	s->header_padded = s->cells.count > 1 && csv_column(&s->cells, 1).bytes > 0 &&
 			   *(const char *)csv_column(&s->cells, 1).data == ' ';
@@ -543,7 +547,10 @@ static bool take_header(struct kv_source *s)
 	if (match == COLUMNS_UNNAMED)
 		c = (struct columns) { .key = 0, .value = 1, .count = columns_used(&s->cells) };
 	/* With only the usual columns, plain values may contain tabs and rows may be escaped. */
-	if (c.key != 0 || (!s->keys && (c.value != 1 || c.count > 2u + s->format.version)))
+	uint32_t usual = 2u + s->format.version;
+	bool ends_in_tab = !s->format.quoted && c.count == usual && s->cells.count > usual;
+
+	if (c.key != 0 || (!s->keys && (c.value != 1 || c.count > usual || ends_in_tab)))
 		s->columns = c;
 	return true;
 }

@@ -137,6 +137,9 @@ static void test_header_names(void **unused)
 	READS("id,name,value\n7,a,1\n", "csv,header", "!1|");
 	READS("value\tkey\n\"1\ta\n\tb\n", "tsv,header", "a=\"1|b=|");
 	READS("key\tvalue\na\t1\t2\n", "tsv,header", "a=1\t2|");
+	READS("key\tvalue\r\na\t1\r\nb\t2\n", "tsv,header", "a=1|b=2|");
+	READS("key\tvalue\t\na\t1\t\n", "tsv,header", "a=1|");
+	READS("\"key\"\t\"value\"\n\"a\"\t\"1\"\n", "tsv,header", "!1|");
 	READS("row\tkey\tpayload\n7\ta\t1\n", "tsv,header", "!1|");
 	READS("value\tuser\tnote\n1\ta\tx\n", "tsv,header", "!1|");
 	READS("Title,\n\nvalue,key\n1,a\n", "csv,header", "a=1|");
