@@ -67,9 +67,12 @@ def writers(lab, source, where):
 
 
 def saving(lab, source, where):
-    """A save resets the count of writes, so only a copy that follows the source can be verified."""
+    """A save resets the count of writes, and a ping that it outlasts advances the offset."""
     source.many([("SET", "n", 1), ("CONFIG", "SET", "repl-diskless-sync", "no")])
-    eventually(lambda: expect(int(source("TIME")[0]) > source("LASTSAVE"), "a later second"))
+    source.says("OK", "CONFIG", "SET", "repl-ping-replica-period", 3600)
+    lab.ctl(*create("unix://" + where), code=0)
+    delete(lab)
+    source.says("OK", "CONFIG", "SET", "repl-ping-replica-period", 1, "rdb-key-save-delay", 3000000)
     said = lab.error("CAIRN-0447", 8, *create("unix://" + where)).err
     expect("may have later writes" in said, said)
     delete(lab)

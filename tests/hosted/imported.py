@@ -102,7 +102,8 @@ def test(build, _):
         where, file = lab.path("source.sock"), lab.path("dump.rdb")
         lab.children.append(subprocess.Popen(
             [lab.program(SERVER), "--port", "0", "--unixsocket", where, "--dir", lab.tmp,
-             "--save", "", "--databases", "32", "--repl-diskless-sync-delay", "0"],
+             "--save", "", "--databases", "32", "--repl-diskless-sync-delay", "0",
+             "--repl-ping-replica-period", "3600"],
             stdout=subprocess.DEVNULL))
         until(lambda: resp.answers(where, "PING") == "PONG", 30, "the source has started")
         with Client(where) as source:

@@ -16,6 +16,7 @@ struct redis_activity {
 	uint64_t server;   /* changes if the server restarts, is replaced or gets another role */
 	uint64_t saved_s;
 	bool is_saving;
+	bool has_backlog; /* every write advances the offset */
 	uint64_t offset;  /* of the replication stream */
 	uint64_t blocked; /* clients in commands such as BRPOP */
 };
