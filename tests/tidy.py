@@ -59,7 +59,7 @@ INSIDE = {"replication": {"core": [], "raft": ["core"], "membership": ["core", "
                    "redis/script": ["redis/resp"],
                    "redis/gateway": ["hosted", "redis/store", "redis/script"],
                    "redis/net": ["common", "redis/resp"],
-                   "redis/server": ["redis/gateway", "redis/net"],
+                   "redis/server": ["credentials", "redis/gateway", "redis/net"],
                    "hosted/host": ["hosted", "redis/server"],
                    "kv": ["formats", "lab"], "backup/take": ["kv"],
                    "backup/restore": ["hosted", "kv"], "backup/schedule": ["backup/take"],

@@ -115,10 +115,12 @@ void guard_publish(struct guard *g)
 {
 	struct guard_stats *stats = g->config.stats;
 
-	stats->fingerprint = g->keys->fingerprint;
 	stats->nodes_required = g->keys->nodes_required;
 	stats->clients_required = g->keys->clients_required;
 	stats->encrypt = g->keys->encrypt;
+	/* Other processes trust the settings once they see a fingerprint. */
+	atomic_thread_fence(memory_order_release);
+	stats->fingerprint = g->keys->fingerprint;
 	for (uint32_t n = 0; g->outbound[0] && n < NODES_MAX; n++) {
 		stats->peer[n] = (uint8_t)peer_state(g, &g->outbound[0][n].initiator);
 		stats->peer_fingerprint[n] = g->outbound[0][n].initiator.digest;

@@ -333,7 +333,7 @@ static const struct ctl_command commands[] = {
 	{"keys new", "[PATH]", "Create a key file that authenticates nodes and clients",
 	 "PATH defaults to /etc/cairn/cluster.keys and is never overwritten. Copy the file\n"
 	 "to every node and name it in [cluster] keys. By default, nodes and clients must\n"
-	 "authenticate, and traffic is not encrypted.\n"
+	 "authenticate, and their traffic is encrypted.\n"
 	 "To secure a running cluster, follow these steps:\n"
 	 "  cairnctl keys new --nodes optional     then copy and name the file, and restart\n"
 	 "  cairnctl keys set --nodes required\n"

@@ -27,6 +27,7 @@ enum cairnutil_exit {
 struct cairnutil_options {
 	const char *data;
 	const char *config;
+	const struct config *settings; /* of that file, or NULL */
 	const char *engine;  /* NULL: of the configuration, else hermes */
 	const char *confirm; /* recover: the cluster's name, typed */
 	const char *backup;  /* verify, inspect: of a backup, not of a data folder */

@@ -12,6 +12,7 @@
 #include <sys/random.h>
 #include <unistd.h>
 
+#include "mgmt/common/config.h"
 #include "mgmt/common/error_id.h"
 #include "mgmt/os/file.h"
 #include "replication/membership/membership.h"
@@ -53,6 +54,10 @@ static int check_devices(const struct cairnutil_options *o)
 
 static int check_format(const struct cairnutil_options *o)
 {
+	struct problem p;
+
+	if (o->settings && !o->join && config_may_bootstrap(o->settings, &p) < 0)
+		return cairnutil_fail(CAIRNUTIL_USAGE, ERROR_NO_KEY_FILE, p.cure, "%s", p.text);
 	if (!o->has_cluster || !o->has_node)
 		return cairnutil_fail(CAIRNUTIL_USAGE, ERROR_UTIL_NO_NODE,
 				      "pass both options, or --config FILE",

@@ -366,6 +366,7 @@ static int fill(struct cairnutil_options *o)
 		if (config_load(o->config, &c, &p) < 0)
 			return cairnutil_fail(CAIRNUTIL_USAGE, problem_code(p.id, code), p.cure,
 					      "%s", p.text);
+		o->settings = &c;
 		o->data = o->data != NULL ? o->data : c.node_data;
 		number_from(c.cluster_id, &o->cluster, &o->has_cluster);
 		number_from(c.node_id, &o->node, &o->has_node);

@@ -143,6 +143,7 @@ struct config {
 	struct config_peer peer[NODES_MAX + 1u];
 
 	/* Made by config_finish. */
+	bool declines_keys;	  /* [cluster] keys is "none"; cluster_keys is then empty */
 	bool node_named;	  /* node_name is of the file, not the usual one */
 	uint32_t node_count;	  /* the peers and this node: who founds the cluster */
 	uint32_t ip[NODES_MAX];	  /* by node id, host byte order; 0: no such node */
@@ -217,6 +218,12 @@ void config_runtime_path(const struct config *c, const char *file,
 struct superblock;
 int config_owns_log(const struct config *c, const struct superblock *sb, uint16_t stream,
 		    const char *path, struct problem *p);
+
+/*
+ * Checks that the initial member of a new cluster has a key file or declines one, if other machines
+ * can reach it. Returns 0, or -EINVAL and *p. A joining node exposes no more than its cluster does.
+ */
+int config_may_bootstrap(const struct config *c, struct problem *p);
 
 /* config_ip_is_host: false: loopback, multicast, broadcast, reserved, of no network: no node's. */
 bool config_ip_is_host(uint32_t ip);

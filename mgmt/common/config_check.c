@@ -524,10 +524,14 @@ static int check_hosted(const struct config_check *k)
 	return problem_cure(k->p, "use a path such as /usr/bin/valkey-server");
 }
 
+#define KEYS_NONE "none"
+
 /* Several programs open the file, each from its own working directory. */
 static int check_keys(const struct config_check *k)
 {
-	if (!k->c->cluster_keys[0] || k->c->cluster_keys[0] == '/')
+	const char *keys = k->c->cluster_keys;
+
+	if (!keys[0] || keys[0] == '/' || strcmp(keys, KEYS_NONE) == 0)
 		return 0;
 	config_check_fail(k, "cluster.keys", PROBLEM_CONFIG_OUT_OF_RANGE,
 			  "\"keys\" is not an absolute path");
@@ -561,6 +565,10 @@ void config_finish(struct config *c)
 			memcpy(c->node_name, c->peer[i].name, sizeof(c->node_name));
 	}
 	c->node_count = (uint32_t)__builtin_popcount(c->nodes);
+	if (strcmp(c->cluster_keys, KEYS_NONE) == 0) {
+		c->declines_keys = true;
+		c->cluster_keys[0] = 0;
+	}
 	c->node_named = c->node_name[0] != 0;
 	if (!c->node_named)
 		snprintf(c->node_name, sizeof(c->node_name), "node%u", (unsigned)c->node_id);
@@ -598,6 +606,20 @@ static int not_finished(const struct config *c, const char *path, struct problem
 		QUOTE_WORD(c->file));
 }
 
+int config_may_bootstrap(const struct config *c, struct problem *p)
+{
+	bool is_local = !config_ip_is_host(c->net_address.ip) ||
+			string_starts_with(c->net_device, "memif:");
+	char address[16];
+
+	if (is_local || c->cluster_keys[0] || c->declines_keys)
+		return 0;
+	return problem_set(p, PROBLEM_NO_KEY_FILE,
+			   "%s: [cluster] keys is not set, so any host that reaches %s could read "
+			   "and change all data",
+			   c->file, config_ip_text(c->net_address.ip, address));
+}
+
 int config_owns_log(const struct config *c, const struct superblock *sb, uint16_t stream,
 		    const char *path, struct problem *p)
 {
@@ -628,7 +650,10 @@ int config_owns_log(const struct config *c, const struct superblock *sb, uint16_
 	if (c->node_witness && !(sb->flags & SUPERBLOCK_WITNESS))
 		return problem_set(p, PROBLEM_WRONG_DATA, "%s: was not formatted for a witness",
 				   path);
-	return 0;
+	/* The log may have been formatted without a configuration. */
+	bool will_bootstrap = sb->incarnation == 0 && !(sb->flags & SUPERBLOCK_JOINING);
+
+	return will_bootstrap ? config_may_bootstrap(c, p) : 0;
 }
 
 void config_founding(const struct config *c, enum membership_engine engine,

@@ -65,8 +65,9 @@ const struct config_key config_keys[] = {
 		  "machine that is known to be physical, and otherwise \"confirmed\"." },
 	{ "cluster", "keys", CONFIG_TEXT, AT(cluster_keys), .value = "\"\"",
 	  .help = "Absolute path of the key file that authenticates nodes and clients, created\n"
-		  "by \"cairnctl keys new\". The node reloads the file when it changes. If\n"
-		  "empty, any host on the data network can read and write all data." },
+		  "by \"cairnctl keys new\". The node reloads the file when it changes. With\n"
+		  "\"none\", any host on the data network can read and write all data. Empty\n"
+		  "means the same, but a new cluster accepts it only on loopback or memif." },
 
 	{ "cpu", "workers", CONFIG_NUMBER, AT(cpu_workers), .min = 1, .max = WORKERS_MAX,
 	  .value = "1",
@@ -269,9 +270,9 @@ const struct config_key config_keys[] = {
 	{ "redis", "socket_mode", CONFIG_MODE, AT(redis_socket_mode), .max = 0777,
 	  .value = "\"0660\"", .help = "Permissions of the Redis socket, in octal." },
 	{ "redis", "open", CONFIG_FLAG, AT(redis_open), .value = "false",
-	  .help = "If false, the gateway listens on a non-loopback address only once a user has\n"
-		  "a password, and clients on that address must authenticate. If true, the\n"
-		  "gateway treats every address like 127.0.0.1." },
+	  .help = "If false, Redis clients need a password on a non-loopback address, and also\n"
+		  "on loopback if the cluster requires client credentials. If true, users\n"
+		  "without a password are admitted on every address." },
 	{ "redis", "timeout_ms", CONFIG_NUMBER, AT(redis_timeout_ms), .min = 100, .max = 60000,
 	  .value = "900",
 	  .help = "How long the gateway waits for the cluster before returning an error. Keep\n"

@@ -22,9 +22,9 @@
 #define REDIS_REPORT_SUMS(X) \
 	X(connections) X(connections_max) X(accepted) X(rejected) X(evicted) X(memory_bytes) \
 	X(commands_ok) X(commands_failed) X(commands_refused) X(unknown) X(hits) X(misses) \
-	X(wrong_passwords) X(bytes_in) X(bytes_out) X(unused_1) X(unused_2) X(open_users) \
+	X(wrong_passwords) X(bytes_in) X(bytes_out) X(unused_1) X(unused_2) X(unused_3) \
 	X(direct_reads) X(direct_changing) X(direct_unsupported) X(direct_unavailable) \
-	X(unused_3)
+	X(unused_4)
 /* clang-format on */
 
 /* The two processes may run different releases, so add fields only at the end. */

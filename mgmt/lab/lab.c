@@ -125,6 +125,8 @@ static void print_endpoints(const struct lab *lab, bool secure)
 	lab_state_redis(lab, 0, redis);
 	if (lab_state_has_namespaces(lab))
 		output_note("Redis clients: redis-cli -s %s", QUOTE_WORD(redis));
+	else if (secure)
+		output_note("Redis clients: %s, with a user from cairnctl app create NAME", redis);
 	else
 		output_note("Redis clients: redis-cli -h %.*s -p %u", (int)strcspn(redis, ":"),
 			    redis, LAB_REDIS_PORT);

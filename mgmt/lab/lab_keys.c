@@ -34,6 +34,8 @@ void lab_keys_configure(const struct lab *lab, FILE *f)
 	lab_state_path(lab, LAB_KEY_FILE, path);
 	if (access(path, F_OK) == 0)
 		fprintf(f, "keys = %s\n", QUOTE_STRING(path));
+	else if (lab->links == LAB_VETH || lab->links == LAB_ROUTED)
+		fputs("keys = \"none\"\n", f);
 }
 
 /* The credential of a stopped node may predate a rotation. */

@@ -10,7 +10,7 @@
 /* Creates the file as --secure and --no-auth specify. Prints any error and returns an exit code. */
 int lab_keys_create(const struct ctl_call *call, const struct lab *lab);
 
-/* Writes the [cluster] keys setting, if the lab has a key file. */
+/* Writes the [cluster] keys setting, if the lab needs one. */
 void lab_keys_configure(const struct lab *lab, FILE *f);
 
 /* Returns `out`, holding the path of the most recent local credential of the lab's nodes. */

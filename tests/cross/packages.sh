@@ -59,6 +59,7 @@ id = 0
 data = "$work/data"
 [cluster]
 id = "c0ffee"
+keys = "none"
 [net]
 device = "af_packet:eth1"
 address = "10.77.0.1/24"

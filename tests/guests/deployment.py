@@ -177,7 +177,7 @@ def keys(build, images):
         a.ctl("keys", "new", a.path("keys"), code=0)
         a.make_stick(0, {"cluster.keys": Path(a.path("keys")).read_text(),
                          "node.toml": a.configuration(0).replace('"adaptive"', '"wait"').replace(
-                             "[cluster]", '[cluster]\nkeys = "/data/keys/cluster.keys"')})
+                             'keys = "none"', 'keys = "/data/keys/cluster.keys"')})
         a.guest.start()
         a.wait_for("Node node0 of cluster")
         until(lambda: a.at(0, "kv", "get", "absent").code == 3, BOOT_SECS, "an operator's read")

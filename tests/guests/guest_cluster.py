@@ -98,7 +98,7 @@ class Cluster(Rig):
                         for n in range(self.nodes_count))
         timers = "".join(f"{name} = {value}\n" for name, value in TIMERS.items())
         return (f'[node]\nid = {node}\ndata = "/var/lib/cairn"\n'
-                f'[cluster]\nid = "{CLUSTER}"\nreads = "{self.reads}"\n'
+                f'[cluster]\nid = "{CLUSTER}"\nkeys = "none"\nreads = "{self.reads}"\n'
                 f'[cpu]\nidle = "adaptive"\n'
                 f'[memory]\nkeys_max = 200000\nvalue_bytes = "48MiB"\n'
                 f'[net]\ndevice = "pci:{DATA_PORT}"\naddress = "{self.address(node)}/24"\n'

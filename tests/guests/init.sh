@@ -29,6 +29,7 @@ data = "/data/n"
 runtime = "/run/n"
 [cluster]
 id = "c0ffee"
+keys = "none"
 [cpu]
 workers = $workers
 idle = "wait"

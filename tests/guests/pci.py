@@ -41,6 +41,7 @@ data = "/tmp/node"
 runtime = "/run/node"
 [cluster]
 id = "c0ffee"
+keys = "none"
 shards = 8
 [cpu]
 workers = {workers}

@@ -76,7 +76,7 @@ class Encrypted(Attended):
             "cluster.keys": Path(self.path("keys")).read_text(),
             "disk": "id = nvme-QEMU_NVMe_Ctrl_log1\n",
             "node.toml": self.configuration(0).replace('"adaptive"', '"wait"').replace(
-                "[cluster]", '[cluster]\nkeys = "/data/keys/cluster.keys"')})
+                'keys = "none"', 'keys = "/data/keys/cluster.keys"')})
 
     def volumes(self):
         return (self.guest.disk, DATA_OFFSET), (self.nvme, 0)

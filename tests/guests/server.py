@@ -29,6 +29,7 @@ data = "/tmp/node"
 runtime = "/run/node"
 [cluster]
 id = "c0ffee"
+keys = "none"
 [cpu]
 cores = [1]
 idle = "wait"

@@ -22,6 +22,7 @@ id = 0
 data = "/var/lib/cairn"
 [cluster]
 id = "c0ffee"
+keys = "none"
 [net]
 device = "af_packet:eth1"
 address = "10.77.0.1/24"
@@ -68,13 +69,13 @@ def test_sources(machine):
     expect(code == 1 and "waiting" in text and "CAIRN-CONFIG" in text, f"it waits: {text}")
     expect('\n    device = "af_packet:eth1"' in text, f"it names the ports for node.toml: {text}")
     for strings, place in (({"config": CONFIG, "joins": ""}, "the firmware.*joins is unknown"),
-                           ({"config": CONFIG + "x"}, "node.toml:14:2: ")):
+                           ({"config": CONFIG + "x"}, "node.toml:15:2: ")):
         machine.firmware(**strings)
         refused(machine, strings, place)
     is_untouched(machine)
     machine.firmware(config=CONFIG, join="")
     machine.plug(node_toml=CONFIG + "x")
-    refused(machine, "the disk's", "node.toml:14:2: ")
+    refused(machine, "the disk's", "node.toml:15:2: ")
     machine.unplug()
     taken(machine, "from the firmware strings was applied")
     is_running(machine, CONFIG)
@@ -196,14 +197,14 @@ WRONG = {
                                    r"node\.toml:\d+:\d+: "),
     "two nodes with one number": (CONFIG + '[[peer]]\nid = 1\naddr = "10.77.0.3"\n',
                                   r"node\.toml:\d+:\d+: "),
-    "a port that is not there": (CONFIG.replace("eth1", "eth7"), r"node\.toml:7:10: .*eth7"),
+    "a port that is not there": (CONFIG.replace("eth1", "eth7"), r"node\.toml:8:10: .*eth7"),
     "a card that is not there": (CONFIG.replace("af_packet:eth1", "pci:0000:09:00.0"),
-                                 r"node\.toml:7:10: .*0000:09:00\.0"),
+                                 r"node\.toml:8:10: .*0000:09:00\.0"),
     "a disk that is not there": (CONFIG.replace("/var/lib/cairn", "/mnt/nvme"),
                                  r"node\.toml:3:8: .*/mnt/nvme"),
     "more memory than there is": (CONFIG + '[memory]\nvalue_bytes = "900GiB"\n',
                                   r"node\.toml:\d+:\d+: "),
-    "a log larger than the disk": (CONFIG.replace("8MiB", "9000GiB"), r"node\.toml:10:13: "),
+    "a log larger than the disk": (CONFIG.replace("8MiB", "9000GiB"), r"node\.toml:11:13: "),
     "empty": ("", r"node\.toml:1:1: "),
     "UTF-16": (CONFIG.encode("utf-16"), r"node\.toml:1:1: (?=.*\n  fix: .*plain text)"),
     "a word processor's quotes": (CONFIG.replace('"', "\u201c"),
@@ -400,7 +401,7 @@ def test_menu_access(machine):
     """The menu sets SSH keys, a client credential and the Redis listener."""
     machine.do("cairnctl", "keys", "new", "/test/keys")
     keys = machine.read("test/keys")
-    machine.plug(node_toml=CONFIG.replace("[net]", 'keys = "/data/keys/cluster.keys"\n[net]'),
+    machine.plug(node_toml=CONFIG.replace('"none"', '"/data/keys/cluster.keys"'),
                  cluster_keys=keys)
     taken(machine)
     machine.plug("KEYS", id_pub=KEYS[1] + " bob\n")
@@ -568,7 +569,7 @@ def test_watch(machine):
     try:
         says("is waiting for a configuration")
         machine.plug(node_toml=config + "x")
-        says("node.toml:14:2: ")
+        says("node.toml:15:2: ")
         machine.plug(node_toml=config)
         says("Node node0 of cluster")
         is_running(machine, config)
@@ -624,7 +625,7 @@ def test_create(machine):
 def test_cluster_keys(machine):
     """A key file is validated and installed privately. An old drive does not undo a rotation."""
     live = "/data/keys/cluster.keys"
-    config = CONFIG.replace("[cluster]", f'[cluster]\nkeys = "{live}"')
+    config = CONFIG.replace('"none"', f'"{live}"')
     machine.do("cairnctl", "keys", "new", "/test/keys")
     keys = machine.read("test/keys")
     machine.plug(node_toml=CONFIG, cluster_keys=keys)

@@ -66,7 +66,7 @@ TERRAFORM = ('Content-Type: multipart/mixed; boundary="MIMEBOUNDARY"\nMIME-Versi
              "--MIMEBOUNDARY\r\nContent-Type: text/x-shellscript\r\n\r\n#!/bin/sh\ntrue\r\n"
              f"--MIMEBOUNDARY\r\nContent-Type: text/cloud-config\r\n\r\n---\n{USER}\r\n"
              "--MIMEBOUNDARY--\r\n")
-NODE = """[node]\nid = 0\ndata = "/var/lib/cairn"\n[cluster]\nid = "c0ffee"\n[net]
+NODE = """[node]\nid = 0\ndata = "/var/lib/cairn"\n[cluster]\nid = "c0ffee"\nkeys = "none"\n[net]
 device = "af_packet:eth0"\naddress = "10.77.0.1/24"\n[storage]\nwal_bytes = "8MiB"\n"""
 FURTHER = """#networkd Address=2001:db8::10/64
 #networkd [Route]

@@ -29,6 +29,7 @@ id = 0
 data = "/var/lib/cairn"
 [cluster]
 id = "c0ffee"
+keys = "none"
 [net]
 device = "%s"
 address = "10.77.0.1/24"
@@ -152,7 +153,7 @@ def test_setup(machine):
     for device in ("pci:../../../../elsewhere", "af_packet:*", f"pci:x;{touch}"):
         machine.write("stick/node.toml", CONFIG % device)
         code, output, calls = machine.run("setup", f"{machine.root}/stick")
-        expect(code == 1 and f'node.toml:7:10: "device" = "{device}" is not a valid' in output and
+        expect(code == 1 and f'node.toml:8:10: "device" = "{device}" is not a valid' in output and
                "\n  fix: " in output and calls == "",
                f"{device} must be refused: {code} {output} {calls}")
     for name in ("node.toml join", "network operators", "\033[2J$(reboot)"):

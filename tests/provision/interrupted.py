@@ -60,6 +60,7 @@ id = 0
 data = "/var/lib/cairn"
 [cluster]
 id = "00000000000000c2"
+keys = "none"
 shards = 4
 [net]
 device = "udp:"

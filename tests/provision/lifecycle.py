@@ -291,7 +291,8 @@ def test_schedule(desk, servers):
     servers[2].write(schedule, servers[0].do("cat", schedule))
     ctl(desk, "backups take sealed")
     ctl(desk, "cluster create alice@node2 --from-backup sealed")
-    expect(servers[2].shell("redis-cli ping").stdout == "PONG\n", "the user is as in the backup")
+    users = servers[2].shell("cairnctl redis acl list").stdout
+    expect("user default on nopass" in users, "the user is as in the backup")
     refused(desk, [], "cairnctl backups stop", 2, "'cairn' or the context 'cairn-2'")
     ctl(desk, "context use cairn-2")
     refused(desk, [], "cairnctl backups status", 3, "no backups are scheduled")

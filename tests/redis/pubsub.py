@@ -65,7 +65,7 @@ def metric(lab, node, name):
 
 def failover(build):
     with Lab(build) as lab:
-        lab.up_patient("--secure", "--wal-bytes", "64MiB", threads=2)
+        lab.up_patient("--secure", "--wal-bytes", "64MiB", threads=2, open="true")
         subscribers = [Subscriber(lab, node) for node in range(3) for _ in range(2)]
         until(lambda: sum(metric(lab, n, "cairn_watchers") for n in range(3)) == 6, 60,
               "every thread has a watch")

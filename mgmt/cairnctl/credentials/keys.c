@@ -49,7 +49,7 @@ int keys_new(const struct ctl_call *call)
 	struct problem p;
 	int rc;
 
-	keys.nodes_required = keys.clients_required = true;
+	keys.nodes_required = keys.clients_required = keys.encrypt = true;
 	rc = read_settings(call, &keys);
 	if (rc)
 		return rc;

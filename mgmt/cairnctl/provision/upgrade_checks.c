@@ -270,6 +270,20 @@ static void check_latest_backup(const struct upgrade_node *n)
 			"run cairnctl backups take under a lighter write load");
 }
 
+static void check_key_file(const struct upgrade_node *n)
+{
+	bool is_local = string_starts_with(setting(n, "net.address"), "127.") ||
+			string_starts_with(setting(n, "net.device"), "memif:");
+
+	if (setting(n, "net.address")[0] && !is_local && !setting(n, "cluster.keys")[0])
+		upgrade_report_add(n, UPGRADE_MAY_BREAK,
+				   "the cluster has no key file; it keeps running, but its "
+				   "configuration can no longer create a cluster or restore one in "
+				   "place",
+				   "secure the cluster (see cairnctl help keys new); or, after the "
+				   "upgrade, run: cairnctl config set cluster.keys=none");
+}
+
 /* ---- the table ------------------------------------------------------------------------------- */
 
 static const struct {
@@ -279,7 +293,7 @@ static const struct {
 	{ "0.8", check_removed_settings },   { "0.8", check_divided_commands },
 	{ "0.8", check_loopback_passwords }, { "0.8", check_script_users },
 	{ "0.8", check_confined_users },     { "0.8", check_announced_hosts },
-	{ "0.8", check_latest_backup },
+	{ "0.8", check_latest_backup },	     { "0.8", check_key_file },
 };
 
 void upgrade_checks_run(const struct upgrade_node *n)

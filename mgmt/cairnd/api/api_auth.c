@@ -140,18 +140,6 @@ static bool lacks_key_file(const struct api_view *view, const struct guard_stats
 	       is_peer(view, n);
 }
 
-/* Returns true if every local user can reach the gateway and needs no password there. */
-static bool redis_is_open(const struct api_view *view)
-{
-	const struct config *c = view->config;
-
-	if (!api_has_redis(view) || c->redis_open || view->redis->total.open_users == 0)
-		return false;
-	return config_endpoint_is_loopback(&c->redis_listen) ||
-	       (config_endpoint_is_loopback(&c->redis_tls_listen) && !c->redis_tls_ca[0]) ||
-	       (c->redis_socket[0] && (c->redis_socket_mode & S_IWOTH));
-}
-
 static void warn_about_revision(const struct api_view *view, json_t *list)
 {
 	const struct key_status *s = key_status_of(view);
@@ -193,12 +181,6 @@ void api_auth_warnings(const struct api_view *view, json_t *list)
 
 	if (!stats)
 		return;
-	if (stats->clients_required && redis_is_open(view)) {
-		problem_set(&p, PROBLEM_REDIS_OPEN,
-			    "clients need a credential, but any local user can access data through "
-			    "the Redis gateway without a password");
-		add(list, &p);
-	}
 	warn_about_revision(view, list);
 	if (view->keys && view->keys->id != PROBLEM_NONE) {
 		problem_set(&p, PROBLEM_KEY_FILE,

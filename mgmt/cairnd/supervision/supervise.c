@@ -359,7 +359,7 @@ static bool worth_retrying(const struct supervisor *s, const siginfo_t *info)
 	static const enum problem_id final[] = {
 		PROBLEM_NOT_FORMATTED,	 PROBLEM_WRONG_DATA,	 PROBLEM_LOG_ROT,
 		PROBLEM_STORE_TOO_SMALL, PROBLEM_FORMAT_NEWER,	 PROBLEM_INCARNATIONS_USED,
-		PROBLEM_FORMAT_OLDER,	 PROBLEM_RECOVERY_BEGUN,
+		PROBLEM_FORMAT_OLDER,	 PROBLEM_RECOVERY_BEGUN, PROBLEM_NO_KEY_FILE,
 	};
 
 	for (size_t i = 0; i < ARRAY_LEN(final); i++)

@@ -143,9 +143,12 @@ static bool has_new_users(const struct host *h)
 {
 	const struct admin *a = &h->admin;
 
-	return h->cluster.has_users &&
-	       (a->has_next || !a->has_users ||
-		!text_equal(buffer_text(&a->installed), buffer_text(&h->cluster.users)));
+	if (!h->cluster.has_users)
+		return false;
+	if (a->has_next || !a->has_users)
+		return true;
+	return a->users.needed_password != listeners_need_password(h) ||
+	       !text_equal(buffer_text(&a->installed), buffer_text(&h->cluster.users));
 }
 
 static void end_users(struct admin *a)
@@ -156,6 +159,7 @@ static void end_users(struct admin *a)
 	a->next = old;
 	a->has_users = true;
 	a->has_next = false;
+	a->users.needed_password = a->users.needs_password;
 	a->has_password = users_have_password(buffer_text(&a->installed));
 }
 
@@ -169,11 +173,11 @@ static bool start_users(struct host *h)
 		a->next.bytes = 0;
 		buffer_add(&a->next, buffer_text(&h->cluster.users));
 		a->has_next = true;
+		a->users.needs_password = listeners_need_password(h);
 	}
 	a->problem.id = PROBLEM_NONE;
 	a->names.bytes = a->names_at = 0;
 	a->users.database = h->name;
-	a->users.needs_password = listeners_need_password(h->config);
 	users_change(&a->users, a->has_users ? &installed : NULL, buffer_text(&a->next),
 		     &a->link.out, &a->names);
 	if (a->names.bytes == 0)

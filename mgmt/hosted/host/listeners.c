@@ -25,11 +25,17 @@ void listeners_init(struct listeners *l, const struct config *config)
 	tls_reload(&l->tls); /* while the process may still read other users' files */
 }
 
-bool listeners_need_password(const struct config *config)
+static bool is_exposed(const struct config *config)
 {
 	struct config_endpoint at = hosted_listen_address(config, 1);
 
 	return !config_endpoint_is_loopback(&at) && !config->redis_open;
+}
+
+bool listeners_need_password(const struct host *h)
+{
+	return is_exposed(h->config) ||
+	       (h->cluster.node.requires_credentials && !h->config->redis_open);
 }
 
 bool listeners_lack_certificate(const struct host *h)
@@ -137,8 +143,7 @@ void listeners_tick(struct host *h)
 {
 	struct listeners *l = &h->listeners;
 	const uint16_t ports[LISTENERS_KINDS] = { h->definition.port, h->definition.tls_port };
-	bool is_locked =
-		h->admin.has_users && !h->admin.has_password && listeners_need_password(h->config);
+	bool is_locked = h->admin.has_users && !h->admin.has_password && is_exposed(h->config);
 
 	check_address(h);
 	if (handover_has_started(&h->handover))

@@ -39,7 +39,10 @@ bool listeners_lack_certificate(const struct host *h);
 
 void listeners_close(struct listeners *l);
 
-/* Return true if other machines can reach the ports, and [redis] open is not set. */
-bool listeners_need_password(const struct config *config);
+/*
+ * Return true if other machines can reach the ports or the cluster requires client credentials,
+ * unless [redis] open is set.
+ */
+bool listeners_need_password(const struct host *h);
 
 #endif

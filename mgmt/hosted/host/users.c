@@ -182,10 +182,20 @@ static bool is_on(struct text line)
 	return user_line_has(line, text_of("on"));
 }
 
-static bool is_enabled(const struct users *u, struct text line)
+static bool is_admitted(const struct users *u, struct text line, bool needs_password)
 {
 	return is_on(line) && may_use_database(u, line) &&
-	       !(u->needs_password && user_line_has(line, text_of("nopass")));
+	       !(needs_password && user_line_has(line, text_of("nopass")));
+}
+
+static bool is_enabled(const struct users *u, struct text line)
+{
+	return is_admitted(u, line, u->needs_password);
+}
+
+static bool was_enabled(const struct users *u, struct text line)
+{
+	return is_admitted(u, line, u->needed_password);
 }
 
 static void add_denials(const struct users *u, const char *const *rules, size_t count,
@@ -256,7 +266,7 @@ static struct text find_line(struct text stored, struct text name)
 /* The server does not report which password a client used, so any removal counts. */
 static bool revokes(const struct users *u, struct text before, struct text after)
 {
-	if (!is_enabled(u, before))
+	if (!was_enabled(u, before))
 		return false;
 	if (!is_enabled(u, after) || user_line_has(after, text_of("nopass")))
 		return !is_enabled(u, after);
@@ -271,9 +281,9 @@ static void change_user(const struct users *u, struct text before, struct text a
 			struct buffer *out, struct buffer *names)
 {
 	struct text name = user_line_name(after.bytes > 0 ? after : before);
+	bool is_same = text_equal(before, after) && was_enabled(u, before) == is_enabled(u, after);
 
-	if (text_equal(before, after) || name.bytes == 0 ||
-	    text_equal(name, text_of(USERS_INTERNAL)))
+	if (is_same || name.bytes == 0 || text_equal(name, text_of(USERS_INTERNAL)))
 		return;
 	if (after.bytes > 0)
 		emit_user(u, after, out);

@@ -19,6 +19,7 @@
 struct users {
 	const char *database;	  /* disable the users that are limited to others */
 	bool needs_password;	  /* disable the users that have none */
+	bool needed_password;	  /* needs_password when the server's users were last changed */
 	struct buffer commands;	  /* the server's command names */
 	struct buffer categories; /* the server's ACL categories */
 	struct buffer writes;	  /* the names of those that change data */

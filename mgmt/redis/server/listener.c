@@ -23,8 +23,9 @@ static void init(struct listener *l, enum listener_kind kind, const struct confi
 	} else {
 		l->at = kind == LISTENER_TCP ? c->redis_listen : c->redis_tls_listen;
 		config_endpoint_text(&l->at, l->where);
-		if (!config_endpoint_is_loopback(&l->at) && !c->redis_open)
-			l->origin = CONNECTION_REMOTE;
+		if (!c->redis_open)
+			l->origin = config_endpoint_is_loopback(&l->at) ? CONNECTION_LOOPBACK
+									: CONNECTION_REMOTE;
 	}
 	l->is_wanted = l->where[0] != 0;
 }

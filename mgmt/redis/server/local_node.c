@@ -11,16 +11,33 @@
 
 #include "mgmt/common/config_reads.h"
 #include "mgmt/common/ctl_proto.h"
+#include "mgmt/credentials/key_file.h"
 #include "mgmt/redis/server/local_space.h"
 
 #define LOOPBACK  0x7f000001u
 #define SILENT_NS 250000000u /* without a new status, after which the dataplane counts as hung */
+
+/* An unreadable key file counts as the strictest one. */
+static bool key_file_requires_credentials(const char *path)
+{
+	struct keyring *keys = calloc(1, sizeof(*keys));
+	struct problem ignored; /* the dataplane reports it */
+
+	must(keys != NULL);
+	bool is_required = key_file_load(path, keys, &ignored) < 0 || keys->clients_required;
+
+	explicit_bzero(keys, sizeof(*keys));
+	free(keys);
+	return is_required;
+}
 
 int local_node_init(struct local_node *n, const struct config *config, struct problem *p)
 {
 	char error[CAIRN_ERROR_BYTES];
 
 	*n = (struct local_node) { .config = config };
+	n->requires_credentials =
+		config->cluster_keys[0] && key_file_requires_credentials(config->cluster_keys);
 	n->scratch = aligned_alloc(_Alignof(struct stats_region), sizeof(*n->scratch));
 	must(n->scratch != NULL);
 	memset(n->scratch, 0, STATS_HEAD);
@@ -89,6 +106,15 @@ static void read_status(struct local_node *n)
 
 	if (n->control && control_status(n->control, &status) && status.state.revision != 0)
 		n->status = status;
+	if (!n->stats || stats_is_foreign(n->stats))
+		return;
+	const struct guard_stats *auth = &n->stats->extra[0].stats.auth;
+
+	/* The fingerprint is 0 while the dataplane starts. */
+	if (auth->fingerprint == 0)
+		return;
+	atomic_thread_fence(memory_order_acquire);
+	n->requires_credentials = auth->clients_required;
 }
 
 static void follow(struct local_node *n)
@@ -161,6 +187,7 @@ struct backend_facts local_node_facts(struct local_node *n, uint64_t since_ns, u
 	struct backend_facts facts = {
 		.disks = max_u32(s->state.copies_min, 1),
 		.raft = s->state.engine == ENGINE_RAFT,
+		.requires_credentials = n->requires_credentials,
 		.cluster_version =
 			s->updated_ns != 0 ? membership_version(&s->state) : RELEASE_UNKNOWN,
 		.node = (uint32_t)n->config->node_id,

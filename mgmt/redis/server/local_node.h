@@ -26,6 +26,7 @@ struct local_node {
 	struct local_region local;	  /* as last read */
 	struct stats_region *scratch;	  /* read buffer; lasts until the process exits */
 	const struct stats_region *stats; /* mapped together with `control`, or NULL */
+	bool requires_credentials;	  /* of clients, by the last key file that was seen */
 };
 
 /* Returns 0, or -EINVAL with *p set. */

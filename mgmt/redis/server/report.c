@@ -95,7 +95,6 @@ static void publish(struct alarm *t)
 		.bytes_out = g->count.bytes_out,
 		.limits = limits_reached(g),
 		.is_unverifiable = r->is_unverifiable,
-		.open_users = g->acl.open_users,
 		.direct_reads = g->count.direct[BACKEND_DIRECT_OK],
 		.direct_changing = g->count.direct[BACKEND_DIRECT_CHANGING],
 		.direct_unsupported = g->count.direct[BACKEND_DIRECT_UNSUPPORTED],

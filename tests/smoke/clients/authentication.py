@@ -101,9 +101,15 @@ def exchange(address, request):
 
 
 def redis_access(lab):
-    """An open gateway is a warning, and refusals are logged without their secrets."""
-    until(lambda: "CAIRN-0163" in reported(lab, "warnings"), 20, "a warning about the gateway")
-    lab.ctl("health", code=8)
+    """Loopback needs a password, and refusals are logged without their secrets."""
+    def anonymous():
+        return exchange(lab.description()["redis"][0], "ping\r\nquit\r\n")
+
+    until(lambda: lab.ctl("redis", "ping").code == 0, 20, "the operator needs no password")
+    expect(anonymous().startswith("-NOAUTH"), "a local user needs a password")
+    for clients, reply in ("optional", "+PONG"), ("required", "-NOAUTH"):
+        lab.ctl("keys", "set", "--clients", clients, code=0)
+        until(lambda: anonymous().startswith(reply), 20, f"{reply} once clients are {clients}")
     setuser = "redis", "--password-file", "-", "acl", "setuser", "shop", "on", "~shop:*", "+get"
     lab.error("CAIRN-0451", 2, *setuser, data="\n")
     for saved, cause in ((b"hunter2 \n", "white space"), (b"\xc2\xa0hunter2", "white space"),
@@ -111,8 +117,6 @@ def redis_access(lab):
         refusal = lab.error("CAIRN-0451", 2, *setuser, data=saved, text=False)
         expect(cause in refusal.err.decode(), refusal)
     lab.ctl(*setuser, data="\ufeffhunter2\r\n", code=0)
-    lab.ctl("redis", "acl", "setuser", "default", "off", code=0)
-    until(lambda: "CAIRN-0163" not in reported(lab, "warnings"), 20, "the warning has cleared")
     replies = exchange(lab.description()["redis"][0],
                        "auth shop hunter3\r\nauth shop hunter2\r\nget hunter4\r\nquit\r\n")
     expect(re.match(r"-WRONGPASS.*\n\+OK\n-NOPERM", replies), replies)
@@ -169,6 +173,7 @@ def bad_files(lab):
     lab.ctl("keys", "retire", "--file", lab.path("master"), code=0)
     lab.ctl("keys", "install", lab.path("master"), *lab.socket(0), code=0)
     lab.ctl("keys", "new", foreign, code=0)
+    expect("\nencrypt yes\n" in Path(foreign).read_text(), "a new key file encrypts")
     lab.error("CAIRN-0010", 1, "keys", "new", foreign)
     lab.error("CAIRN-0631", 5, "keys", "install", foreign, *lab.socket(2))
     lab.ctl("keys", "install", foreign, "--force", *lab.socket(2), code=0)

@@ -324,7 +324,7 @@ def terminal(lab):
 
 
 def outage(lab):
-    """Live services stay registered through a loss of quorum that is longer than their TTL."""
+    """Live services stay registered through outages that are longer than their TTL."""
     lab.start()
     keepers, names = [], [f"service/{number}" for number in range(10)]
     for name in names:
@@ -332,7 +332,7 @@ def outage(lab):
         keepers.append(lab.background("lease", "keep-alive", lease))
         lab.out("kv", "put", name, "up", "--lease", lease)
     watcher = lab.watcher("--prefix", "service/", "--changes")
-    for down in (1, 2), (0, 1):
+    for down in (1, 2), (0, 1), (0, 1, 2):
         for node in down:
             lab.ctl("lab", "kill", node, code=0)
         time.sleep(6)

@@ -18,6 +18,7 @@ data = "{home}/data"
 runtime = "{home}/run"
 [cluster]
 id = "9087"
+keys = "none"
 [cpu]
 workers = 2
 [memory]

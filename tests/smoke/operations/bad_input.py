@@ -252,6 +252,25 @@ def machine_lacks(lab):
     full_disk(lab)
 
 
+def closed_by_default(lab):
+    """A new cluster that other machines could reach needs a key file, or must decline one."""
+    def attempt(name, *options, **changes):
+        path, _ = copy_node(lab, name, net_device="udp:", net_address="192.0.2.1", **changes)
+        return run(lab, "cairnutil", "format", "--config", path, *options)
+
+    done = attempt("open")
+    expect(done.returncode == 2 and "CAIRN-0012" in done.stderr, f"no key file: {done}")
+    expect(not os.listdir(lab.path("open/data")), "nothing was formatted")
+    for done in (attempt("declined", cluster_keys="none"), attempt("joining", "--join"),
+                 attempt("secured", cluster_keys=lab.path("keys"))):
+        expect(done.returncode == 0, done)
+    done = run(lab, "cairnutil", "format", "--data", lab.path("open/data"), "--cluster", "abc",
+               "--node", "0", "--shards", "1", "--wal-bytes", "8M")
+    expect(done.returncode == 0, done)
+    done = run(lab, "cairn-dataplane", "--config", lab.path("open/node.toml"))
+    expect(done.returncode != 0 and "CAIRN-0012" in done.stderr, f"the first start: {done}")
+
+
 def no_permission(lab, path, home):
     command = [os.path.join(lab.bin, "cairn-dataplane"), "--config", path]
     if os.geteuid() == 0:
@@ -345,7 +364,7 @@ def test(build, _args):
             step(lab)
         lab.up()
         for step in (keys_and_values, broken_input, offline, taken, malformed_datagrams,
-                     machine_lacks):
+                     machine_lacks, closed_by_default):
             note(f"bad_input: {step.__name__}")
             step(lab)
         lab.serving()

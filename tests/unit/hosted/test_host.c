@@ -608,14 +608,14 @@ static void a_pop_whose_server_died_is_not_appended(void **state)
 #define KEYLESS	    " -flushdb -scan" DENIALS
 #define DEFAULT_OFF "user default off\n"
 
-static void expect_change(bool needs_password, const char *before, const char *after,
-			  const char *commands)
+static void expect_transition(struct users u, const char *before, const char *after,
+			      const char *commands)
 {
 	struct buffer known = { 0 }, administrative = { 0 }, out = { 0 }, names = { 0 };
-	struct users u = { .database = "jobs", .needs_password = needs_password };
 	struct text old = text_of(before ? before : ""), field;
 	size_t count = *commands != 0;
 
+	u.database = "jobs";
 	encode(&known, "get config config|get config|set future migrate slowlog|get flushdb scan");
 	encode(&administrative, "config|get config|set slowlog|get future");
 	assert_true(users_init(&u, buffer_text(&known), buffer_text(&administrative)));
@@ -632,6 +632,27 @@ static void expect_change(bool needs_password, const char *before, const char *a
 	buffer_free(&administrative);
 	buffer_free(&out);
 	buffer_free(&names);
+}
+
+static void expect_change(bool needs_password, const char *before, const char *after,
+			  const char *commands)
+{
+	struct users u = { .needs_password = needs_password, .needed_password = needs_password };
+
+	expect_transition(u, before, after, commands);
+}
+
+static void a_new_need_for_passwords_ends_connections(void **state)
+{
+	const char *users = "user a on #1 ~*\nuser b on nopass ~*";
+
+	(void)state;
+	expect_transition((struct users) { .needs_password = true }, users, users,
+			  "ACL SETUSER default reset;CLIENT KILL USER default;"
+			  "ACL SETUSER b reset;CLIENT KILL USER b");
+	expect_transition((struct users) { .needed_password = true }, users, users,
+			  "ACL SETUSER default reset on nopass ~* &* +@all" DENIALS
+			  ";ACL SETUSER b reset on nopass ~*" DENIALS);
 }
 
 static void users_lose_dangerous_commands(void **state)
@@ -803,6 +824,7 @@ int main(void)
 		cmocka_unit_test(changes_wait_for_the_replies_to_pops),
 		cmocka_unit_test(a_pop_whose_server_died_is_not_appended),
 		cmocka_unit_test(users_lose_dangerous_commands),
+		cmocka_unit_test(a_new_need_for_passwords_ends_connections),
 		cmocka_unit_test(limited_users_reach_only_their_keys_and_databases),
 		cmocka_unit_test(revoked_credentials_end_connections),
 		cmocka_unit_test(only_the_writer_of_a_position_makes_it_unknown),

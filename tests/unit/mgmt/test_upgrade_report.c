@@ -194,6 +194,20 @@ static void a_backup_that_needs_until(void **state)
 	}
 }
 
+static bool reports_key_file(const char *settings)
+{
+	return reports("no key file", (struct example) { .status = "", .settings = settings });
+}
+
+static void a_cluster_without_a_key_file(void **state)
+{
+	(void)state;
+	assert_true(reports_key_file("'net.address': '10.0.0.1/24', 'cluster.keys': ''"));
+	assert_false(reports_key_file("'net.address': '10.0.0.1/24', 'cluster.keys': '/k'"));
+	assert_false(reports_key_file("'net.address': '127.0.0.1/24'"));
+	assert_false(reports_key_file("'net.address': '10.0.0.1/24', 'net.device': 'memif:x:0'"));
+}
+
 static void nodes_share_a_finding(void **state)
 {
 	const struct example e = { SECURED "," GATEWAY, LOOPBACK, DEFAULT_USER, NULL };
@@ -220,6 +234,7 @@ int main(void)
 		cmocka_unit_test(users_of_hosted_databases),
 		cmocka_unit_test(listeners_with_different_hosts),
 		cmocka_unit_test(a_backup_that_needs_until),
+		cmocka_unit_test(a_cluster_without_a_key_file),
 		cmocka_unit_test(nodes_share_a_finding),
 	};
 

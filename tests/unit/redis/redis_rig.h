@@ -60,6 +60,7 @@ struct rig {
 	const char *in_flight; /* reads of this key fail as undecided; may be NULL */
 	uint64_t lock_wait_ns; /* of the next transaction, which gets BUSY if it lacks the time */
 	bool has_old_node;     /* the cluster version is 0.7.0 */
+	bool requires_credentials;
 	bool lacks_sequencer;
 	bool aborts_txns;	   /* each attempt aborts after decide(), and another follows */
 	bool lacks_lists;	   /* bulk transactions that write get OLD_RELEASE */

@@ -257,6 +257,26 @@ static void test_rights_hold_everywhere_at_once(void **state)
 	talk(&b, "get k;auth u other;get u:1;set r:1 1", "-NOAUTH;+OK;$-1;-NOPERM");
 }
 
+static void test_loopback_follows_the_key_file(void **state)
+{
+	(void)state;
+	rig_open(&far, rig, 1, CONNECTION_LOOPBACK);
+	talk(&far, "set k 1", "+OK");
+	rig->requires_credentials = true;
+	rig_run(rig, 2 * ACL_LEASE_NS / NSEC_PER_MSEC);
+	talk(&far, "get k;auth anything", "-NOAUTH;-WRONGPASS");
+	talk(&a, "acl setuser u on >secret ~* +@all;acl setuser v on nopass ~* +@all", "+OK;+OK");
+	talk(&far, "auth v anything;auth u secret;get k;reset;get k",
+	     "-WRONGPASS;+OK;$1 1;+RESET;-NOAUTH");
+	rig->requires_credentials = false;
+	rig_run(rig, 2 * ACL_LEASE_NS / NSEC_PER_MSEC);
+	talk(&far, "get k;subscribe c", "$1 1;*3 $9 subscribe");
+	rig->requires_credentials = true;
+	rig_run(rig, 2 * ACL_LEASE_NS / NSEC_PER_MSEC);
+	talk(&a, "publish c secret", ":");
+	assert_int_equal(rig_await(&far).bytes, 0);
+}
+
 static void test_messages_pass_a_sender_that_has_died(void **state)
 {
 	(void)state;
@@ -543,6 +563,7 @@ int main(void)
 		TEST(test_replies_tell_what_was_done),
 		TEST(test_watch),
 		TEST(test_rights_hold_everywhere_at_once),
+		TEST(test_loopback_follows_the_key_file),
 		TEST(test_messages_pass_a_sender_that_has_died),
 		TEST(test_subscribers_poll_only_without_a_watch),
 		TEST(test_messages_leave_the_store_to_the_data),

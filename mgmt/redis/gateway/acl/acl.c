@@ -32,7 +32,6 @@ static void clear_users(struct acl *a)
 		table_remove(&a->users, e);
 		user_free(CONTAINER(e, struct user, entry));
 	}
-	a->open_users = 0;
 }
 
 static void load_user(struct acl *a, struct text line)
@@ -47,14 +46,18 @@ static void load_user(struct acl *a, struct text line)
 	}
 	user_confine(u);
 	table_add(&a->users, &u->entry);
-	a->open_users += u->is_on && u->needs_no_password &&
-			 (u->has_all_keys || u->list[USER_KEYS].bytes > 0);
+}
+
+static bool needs_password(const struct connection *c)
+{
+	return c->origin == CONNECTION_REMOTE ||
+	       (c->origin == CONNECTION_LOOPBACK && c->gateway->acl.guards_loopback);
 }
 
 /* Return true if the connection may act as this user without a password. */
 static bool is_open(const struct connection *c, const struct user *u)
 {
-	return u && u->is_on && u->needs_no_password && c->origin != CONNECTION_REMOTE;
+	return u && u->is_on && u->needs_no_password && !needs_password(c);
 }
 
 /* Return the user of a connection that has not logged in, or NULL. */
@@ -113,10 +116,13 @@ static void reauthorize(struct connection *c)
 
 static void load_users(struct gateway *g, struct text lines)
 {
+	bool guards_loopback = backend_facts(g->queues.backend, 0).requires_credentials;
 	struct acl *a = &g->acl;
 
-	if (a->users.count > 0 && text_equal(lines, buffer_text(&a->lines)))
+	if (a->users.count > 0 && text_equal(lines, buffer_text(&a->lines)) &&
+	    guards_loopback == a->guards_loopback)
 		return;
+	a->guards_loopback = guards_loopback;
 	a->passed.barrier = 0;
 	a->lines.bytes = 0;
 	buffer_add(&a->lines, lines);

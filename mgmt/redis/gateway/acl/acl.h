@@ -47,8 +47,8 @@ struct acl {
 	uint64_t reads;	     /* how many have started */
 	struct acl_check passed;
 	struct job job;
-	struct list waiting; /* connections waiting for that read */
-	uint32_t open_users; /* enabled users that can access keys and need no password */
+	struct list waiting;  /* connections waiting for that read */
+	bool guards_loopback; /* clients on a loopback address need a password */
 	struct acl_refusals refusals[ACL_REFUSAL_KINDS];
 };
 
