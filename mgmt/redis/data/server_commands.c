@@ -11,35 +11,36 @@
 static const struct command_refusal refusals[] = {
 	{ "lpush rpush lpushx rpushx lpop rpop lmpop blpop brpop blmpop lmove blmove rpoplpush"
 	  " brpoplpush lindex linsert llen lpos lrange lrem lset ltrim sort sort_ro",
-	  "the gateway has no lists" USE_HOSTED },
+	  "the gateway has no lists" USE_HOSTED, "UNSUPPORTED" },
 	{ "sadd scard sdiff sdiffstore sinter sintercard sinterstore sismember smismember smembers"
 	  " smove spop srandmember srem sscan sunion sunionstore",
-	  "the gateway has no sets" USE_HOSTED },
+	  "the gateway has no sets" USE_HOSTED, "UNSUPPORTED" },
 	{ "zadd zcard zcount zdiff zdiffstore zincrby zinter zintercard zinterstore zlexcount zmpop"
 	  " bzmpop zmscore zpopmax zpopmin bzpopmax bzpopmin zrandmember zrange zrangebylex"
 	  " zrangebyscore zrangestore zrank zrem zremrangebylex zremrangebyrank zremrangebyscore"
 	  " zrevrange zrevrangebylex zrevrangebyscore zrevrank zscan zscore zunion zunionstore"
 	  " geoadd geodist geohash geopos georadius georadius_ro georadiusbymember"
 	  " georadiusbymember_ro geosearch geosearchstore",
-	  "the gateway has no sorted sets" USE_HOSTED },
+	  "the gateway has no sorted sets" USE_HOSTED, "UNSUPPORTED" },
 	{ "xack xadd xautoclaim xclaim xdel xgroup xinfo xlen xpending xrange xread xreadgroup"
 	  " xrevrange xsetid xtrim",
-	  "the gateway has no streams" USE_HOSTED },
-	{ "pfadd pfcount pfmerge", "the gateway has no HyperLogLog" USE_HOSTED },
+	  "the gateway has no streams" USE_HOSTED, "UNSUPPORTED" },
+	{ "pfadd pfcount pfmerge", "the gateway has no HyperLogLog" USE_HOSTED, "UNSUPPORTED" },
 	{ "hexpire hpexpire hexpireat hpexpireat hpersist httl hpttl hexpiretime hpexpiretime",
-	  "the gateway's hash fields cannot expire" USE_HOSTED ", or separate keys" },
-	{ "fcall fcall_ro", "the gateway has no functions" USE_HOSTED ", or EVAL" },
-	{ "module", "Cairn has no modules; use EVAL" },
-	{ "dump restore", "the gateway cannot serialize values" USE_HOSTED },
+	  "the gateway's hash fields cannot expire" USE_HOSTED ", or separate keys", "ERR" },
+	{ "fcall fcall_ro", "the gateway has no functions" USE_HOSTED ", or EVAL", "ERR" },
+	{ "module", "Cairn has no modules; use EVAL", "ERR" },
+	{ "dump restore", "the gateway cannot serialize values" USE_HOSTED, "ERR" },
 	{ "save bgsave bgrewriteaof lastsave migrate",
-	  "every acknowledged write is already on disk; use cairnctl backups export to copy data" },
+	  "every acknowledged write is already on disk; use cairnctl backups export to copy data",
+	  "ERR" },
 	{ "swapdb",
-	  "a key's database is part of its stored name" USE_HOSTED ", or MOVE" },
+	  "a key's database is part of its stored name" USE_HOSTED ", or MOVE", "ERR" },
 	{ "replicaof slaveof sync psync replconf failover shutdown",
-	  "replication is automatic; use cairnctl node" },
+	  "replication is automatic; use cairnctl node", "ERR" },
 	{ "slowlog latency",
-	  "the gateway does not time commands" USE_HOSTED ", or cairnctl latency" },
-	{ "monitor debug", "use cairnctl top, trace and latency" },
+	  "the gateway does not time commands" USE_HOSTED ", or cairnctl latency", "ERR" },
+	{ "monitor debug", "use cairnctl top, trace and latency", "ERR" },
 };
 /* clang-format on */
 
@@ -76,7 +77,7 @@ const struct command_refusal *command_refusal_at(size_t index)
 	return index < ARRAY_LEN(refusals) ? &refusals[index] : NULL;
 }
 
-const char *command_refusal(struct text name)
+static const struct command_refusal *find_refusal(struct text name)
 {
 	const struct command_refusal *refusal;
 
@@ -87,10 +88,24 @@ const char *command_refusal(struct text name)
 			if (word.bytes == name.bytes &&
 			    strncasecmp((const char *)word.data, (const char *)name.data,
 					name.bytes) == 0)
-				return refusal->reason;
+				return refusal;
 		}
 	}
 	return NULL;
+}
+
+const char *command_refusal(struct text name)
+{
+	const struct command_refusal *refusal = find_refusal(name);
+
+	return refusal ? refusal->reason : NULL;
+}
+
+const char *server_commands_error_code(struct text name)
+{
+	const struct command_refusal *refusal = find_refusal(name);
+
+	return refusal ? refusal->code : "ERR";
 }
 
 bool server_commands_has(struct text name)

@@ -8,6 +8,7 @@
 /* Unsupported Redis commands: their names, separated by spaces, and the reason. */
 struct command_refusal {
 	const char *names, *reason;
+	const char *code; /* see server_commands_error_code */
 };
 
 /* Iterate over the refusals, or find a command's reason. Both return NULL if there is none. */
@@ -19,6 +20,13 @@ bool server_commands_has(struct text name);
 
 /* Return why the gateway refuses a command, or NULL if no server is known to have it. */
 const char *server_commands_refusal(struct text name);
+
+/*
+ * Return the first word of the error for an unknown command. phpredis reports ERR only as a return
+ * value, which Laravel ignores, but throws an exception for a code that it does not know. Commands
+ * that a real server may lack keep ERR, by which clients detect that.
+ */
+const char *server_commands_error_code(struct text name);
 
 /* Return true if the clients of a hosted database can run this subcommand. */
 bool server_commands_offers(const char *parent, struct text name);

@@ -178,8 +178,9 @@ static bool unknown_command(struct request *r)
 	struct buffer words = { 0 };
 
 	if (reason)
-		return reply_error(&r->reply, "ERR unknown command '%.*s': %s",
-				   TEXT_SHOWN(r->argv[0]), reason);
+		return reply_error(&r->reply, "%s unknown command '%.*s': %s",
+				   server_commands_error_code(r->argv[0]), TEXT_SHOWN(r->argv[0]),
+				   reason);
 	for (uint32_t i = 1; i < r->argc && i <= WORDS_SHOWN; i++)
 		buffer_printf(&words, "'%.*s' ", TEXT_SHOWN(r->argv[i]));
 	reply_error(&r->reply, "ERR unknown command '%.*s', with args beginning with: %.*s",

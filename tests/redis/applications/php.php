@@ -101,21 +101,18 @@ function laravel_limiters()
 	same($funnel(2, fn() => "ran"), "ran");
 }
 
-// phpredis reports an error reply only through getLastError().
 function laravel_tags()
 {
-	$tagged = cache_on($manager = manager(0))->tags(["tag"]);
+	$tagged = cache_on(manager(0))->tags(["tag"]);
 	$tagged->put("a", "x", 600);
-	same($manager->connection()->client()->getLastError(), null);
 	$tagged->flush();
 	same($tagged->get("a"), null);
 }
 
 function laravel_queue()
 {
-	$queue = new Illuminate\Queue\RedisQueue($manager = manager(0));
+	$queue = new Illuminate\Queue\RedisQueue(manager(0));
 	$queue->pushRaw('{"id": "1"}');
-	same($manager->connection()->client()->getLastError(), null);
 	same($queue->size(), 1);
 }
 

@@ -257,6 +257,13 @@ static void test_rights_hold_everywhere_at_once(void **state)
 	talk(&b, "get k;auth u other;get u:1;set r:1 1", "-NOAUTH;+OK;$-1;-NOPERM");
 }
 
+/* Clients recognise a command that an older server lacks by ERR, and phpredis hides that error. */
+static void test_missing_types_have_their_own_error(void **state)
+{
+	(void)state;
+	talk(&a, "lpush k 1;hexpire k 1 fields 1 f", "-UNSUPPORTED unknown;-ERR unknown");
+}
+
 static void test_loopback_follows_the_key_file(void **state)
 {
 	(void)state;
@@ -563,6 +570,7 @@ int main(void)
 		TEST(test_replies_tell_what_was_done),
 		TEST(test_watch),
 		TEST(test_rights_hold_everywhere_at_once),
+		TEST(test_missing_types_have_their_own_error),
 		TEST(test_loopback_follows_the_key_file),
 		TEST(test_messages_pass_a_sender_that_has_died),
 		TEST(test_subscribers_poll_only_without_a_watch),

@@ -137,7 +137,8 @@ static void test_an_error_keeps_earlier_writes(void **state)
 	eval("return select(2, load(function() return {} end))", "$36 reader function must");
 	eval("error({})", "-ERR unknown error");
 	eval("return select(2, pcall(redis.call, 'incr', 'k'))", "$43 ERR value is not");
-	eval("return redis.pcall('lpush', 'k', 1)", "-ERR Unknown Redis command");
+	eval("return redis.pcall('nonsense')", "-ERR Unknown Redis command");
+	eval("return redis.call('lpush', 'k', 1)", "-UNSUPPORTED Unknown Redis command");
 	eval("return redis.pcall('eval', 'return 1', 0)", "-ERR This Redis command is not allowed");
 	eval("return redis.pcall('get', ('x'):rep(70000))", "-ERR a key has 70000 bytes");
 	eval("return +", "-ERR Error compiling script");
