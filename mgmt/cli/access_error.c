@@ -10,7 +10,7 @@
 #include "mgmt/common/error_id.h"
 #include "replication/core/base.h"
 
-enum { KEY_CHANGED, KEY_UNKNOWN, LOGIN, CONNECTION, TIMEOUT, PROGRAM, PERMISSION };
+enum { KEY_CHANGED, KEY_UNKNOWN, LOGIN, CONNECTION, TIMEOUT, PROGRAM, PERMISSION, OUTDATED };
 
 static const struct {
 	const char *text, *cure;
@@ -39,6 +39,10 @@ static const struct {
 			 "add the user to the group cairn, or use sudo, which over SSH must work "
 			 "without a password",
 			 { NULL } },
+	[OUTDATED] = { ACCESS_ERROR_OUTDATED,
+		       "upgrade that machine to " FLOOR_VERSION
+		       " first, with the cairnctl of that release",
+		       { NULL } },
 };
 
 bool access_error_is_denied(const char *socket)
@@ -70,6 +74,12 @@ int access_error_fail_ssh(const char *host, const char *messages)
 	return output_fail(CTL_EXIT_UNREACHABLE, ERROR_SSH_FAILED, errors[i].cure,
 			   "%s%.*s (host '%s'); nothing was done", errors[i].text,
 			   (int)strcspn(cause, "\r\n"), cause, host);
+}
+
+int access_error_fail_outdated(const char *where, const char *reason)
+{
+	return output_fail(CTL_EXIT_UNREACHABLE, ERROR_BELOW_FLOOR, errors[OUTDATED].cure,
+			   "'%s': %s; nothing was done", where, reason);
 }
 
 const char *access_error_find(const char *text)

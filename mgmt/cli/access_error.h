@@ -5,10 +5,12 @@
 
 #include <stdbool.h>
 
+#include "mgmt/common/floor.h"
 #include "mgmt/os/process.h"
 
-#define ACCESS_ERROR_TIMEOUT "no response over SSH"
-#define ACCESS_ERROR_BYTES   256
+#define ACCESS_ERROR_TIMEOUT  "no response over SSH"
+#define ACCESS_ERROR_OUTDATED "Cairn is older than " FLOOR_VERSION
+#define ACCESS_ERROR_BYTES    256
 
 /* Returns true if this user may not open the control socket or, for NULL, that of the service. */
 bool access_error_is_denied(const char *socket);
@@ -25,5 +27,8 @@ const char *access_error_line(const struct process *p, char out[ACCESS_ERROR_BYT
 
 /* Returns the fix if the text has such an error, and otherwise NULL. */
 const char *access_error_cure(const char *text);
+
+/* Fails for a host or socket. `reason` starts with ACCESS_ERROR_OUTDATED. */
+int access_error_fail_outdated(const char *where, const char *reason);
 
 #endif

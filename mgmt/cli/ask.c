@@ -24,6 +24,9 @@
 #define FORMING_MS     60000u /* a restore follows the first start of the nodes */
 #define COMMAND_MS     10000u
 
+/* The latest result of ask_all for a daemon below the floor, or NULL. */
+static json_t *outdated;
+
 const char *ask_text(const json_t *object, const char *name, const char *other)
 {
 	const char *text = json_string_value(json_object_get(object, name));
@@ -49,6 +52,11 @@ const char *ask_trouble(const json_t *answer)
 {
 	return ask_text(json_object_get(answer, CTL_FIELD_ERROR), CTL_FIELD_TEXT,
 			ask_text(answer, "reason", NULL));
+}
+
+bool ask_is_outdated(const json_t *answer)
+{
+	return strstr(ask_text(answer, "reason", ""), ACCESS_ERROR_OUTDATED) != NULL;
 }
 
 json_t *ask_host_sockets(void)
@@ -144,6 +152,9 @@ int ask_fail_silent(const struct ctl_call *call)
 
 	if (rc)
 		return rc;
+	if (outdated)
+		return access_error_fail_outdated(ask_text(outdated, "socket", ""),
+						  ask_trouble(outdated));
 	if (args_option(call, "hosts"))
 		return output_fail(CTL_EXIT_UNREACHABLE, "CAIRN-0602",
 				   "run 'cairnctl --host HOST status' to see the cause",
@@ -181,6 +192,10 @@ json_t *ask_all(const json_t *sockets, const char *path, uint32_t *ret_answered)
 					   q[i].error);
 		json_object_set(answer, "socket", json_array_get(sockets, i));
 		json_array_append_new(answers, answer);
+		if (ask_is_outdated(answer)) {
+			json_decref(outdated);
+			outdated = json_incref(answer);
+		}
 	}
 	free(q);
 	return answers;

@@ -24,6 +24,9 @@ uint64_t ask_node_id(const json_t *status);
 /* ask_trouble: why that is no answer of ask_all, or a refusal; NULL: it is neither. */
 const char *ask_trouble(const json_t *answer);
 
+/* Returns whether ask_all has refused this host or daemon because it is below the floor. */
+bool ask_is_outdated(const json_t *answer);
+
 /* ask_host_sockets: of the daemons that this host runs as a service; a new array. */
 json_t *ask_host_sockets(void);
 

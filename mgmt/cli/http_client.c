@@ -15,6 +15,7 @@
 
 #include "mgmt/cli/hosts.h"
 #include "mgmt/common/ctl_proto.h"
+#include "mgmt/common/version.h"
 #include "replication/core/base.h"
 
 #define LIBCURL "libcurl.so.4"
@@ -33,6 +34,7 @@ static struct {
 	__typeof__(curl_easy_getinfo) *getinfo;
 	__typeof__(curl_easy_strerror) *strerror;
 	__typeof__(curl_easy_cleanup) *cleanup;
+	char agent[64];
 	char error[HTTP_CLIENT_ERROR_BYTES]; /* empty: all of them are there */
 } libcurl;
 
@@ -49,6 +51,7 @@ static void load_libcurl(void)
 {
 	void *library = dlopen(LIBCURL, RTLD_LAZY);
 
+	snprintf(libcurl.agent, sizeof(libcurl.agent), FLOOR_AGENT "%s", version_text);
 	if (!library || !find(library, "curl_global_init", &libcurl.global_init) ||
 	    !find(library, "curl_easy_init", &libcurl.init) ||
 	    !find(library, "curl_easy_setopt", &libcurl.setopt) ||
@@ -139,6 +142,7 @@ static int exchange(const char *socket_path, const char *path, const char *body,
 	snprintf(url, sizeof(url), "http://localhost%s", path);
 	libcurl.setopt(curl, CURLOPT_URL, url);
 	libcurl.setopt(curl, CURLOPT_UNIX_SOCKET_PATH, socket_path);
+	libcurl.setopt(curl, CURLOPT_USERAGENT, libcurl.agent);
 	libcurl.setopt(curl, CURLOPT_PROXY, "");
 	libcurl.setopt(curl, CURLOPT_NOSIGNAL, 1L);
 	libcurl.setopt(curl, CURLOPT_CONNECTTIMEOUT_MS, (long)timeout_ms);
@@ -198,6 +202,14 @@ int http_client_request(const char *socket_path, const char *path, bool post, ui
 		json_decref(body);
 		snprintf(error, HTTP_CLIENT_ERROR_BYTES, "the response is not a JSON object");
 		return -EPROTO;
+	}
+	const char *version = json_string_value(
+		json_object_get(json_object_get(body, CTL_FIELD_DAEMON), "version"));
+
+	if (version && floor_exceeds(version)) {
+		snprintf(error, HTTP_CLIENT_ERROR_BYTES, ACCESS_ERROR_OUTDATED " (%s)", version);
+		json_decref(body);
+		return -EPROTONOSUPPORT;
 	}
 	*ret_body = body;
 	return 0;

@@ -17,8 +17,8 @@
  * *ret_body (the caller's reference), its HTTP status in *ret_status. Otherwise a negative errno
  * and the reason in error: -ENOENT no such socket, -ECONNREFUSED nobody listens, -EACCES not
  * allowed, -ETIMEDOUT, -ENAMETOOLONG, -EPROTO for an answer that is no JSON object or too long,
- * -ELIBACC without libcurl, -EIO else. timeout_ms bounds waiting for a place in the daemon's
- * backlog, and then the request.
+ * -EPROTONOSUPPORT for the status of a daemon below the floor, -ELIBACC without libcurl, -EIO else.
+ * timeout_ms bounds waiting for a place in the daemon's backlog, and then the request.
  */
 int http_client_request(const char *socket_path, const char *path, bool post, uint64_t timeout_ms,
 			long *ret_status, json_t **ret_body, char error[HTTP_CLIENT_ERROR_BYTES]);

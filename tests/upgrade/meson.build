@@ -34,6 +34,9 @@ if not meson.is_cross_build() and get_option('b_sanitize') == 'none'
       suite: ['smoke', 'upgrade'], env: ['CAIRN_SMOKE_ENGINE=' + engine, 'CAIRN_SMOKE_TOLERANT=1'],
       is_parallel: false, timeout: 600, depends: [upgrade_programs, cairn_redis])
   endforeach
+  test('upgrade_floor', python, args: [files('floor.py'), meson.project_build_root()],
+    suite: ['smoke', 'upgrade'], env: 'CAIRN_SMOKE_TOLERANT=1', is_parallel: false, timeout: 600,
+    depends: upgrade_programs)
   test('upgrade_stored_backups', python,
     args: [files('stored_backups.py'), meson.project_build_root()], suite: ['smoke', 'upgrade'],
     depends: cairnutil)

@@ -5,6 +5,7 @@
 
 #include "mgmt/cairnctl/cluster/restart.h"
 #include "mgmt/cairnctl/config/config_node.h"
+#include "mgmt/cli/access_error.h"
 #include "mgmt/cli/change.h"
 #include "mgmt/cli/hosts.h"
 #include "mgmt/cli/members.h"
@@ -91,6 +92,9 @@ static int choose_targets(struct rollout *o)
 	{
 		json_t **slot = &own[ask_node_id(status) % NODES_MAX];
 
+		if (ask_is_outdated(status))
+			return access_error_fail_outdated(ask_text(status, "socket", "?"),
+							  ask_trouble(status));
 		if (!json_object_get(status, CTL_FIELD_NODE) && !r->plan && !only)
 			return fail_unreachable(ask_text(status, "socket", "?"));
 		if (!json_object_get(status, CTL_FIELD_NODE))

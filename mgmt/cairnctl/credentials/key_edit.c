@@ -128,7 +128,8 @@ static int ask_path(struct key_edit *e)
 	else if (answered == 0)
 		rc = output_fail(CTL_EXIT_UNREACHABLE, ERROR_KEY_FILE_NOT_FOUND,
 				 "start the node, or name the key file with --file",
-				 "cannot find the key file because cairnd is not responding");
+				 "cannot find the key file because cairnd cannot be queried: %s",
+				 ask_trouble(json_array_get(answers, 0)));
 	json_decref(answers);
 	json_decref(sockets);
 	return rc;

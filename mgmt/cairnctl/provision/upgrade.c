@@ -11,6 +11,7 @@
 #include "mgmt/cairnctl/provision/installer.h"
 #include "mgmt/cairnctl/provision/provision.h"
 #include "mgmt/cairnctl/provision/release_files.h"
+#include "mgmt/cairnctl/provision/upgrade_floor.h"
 #include "mgmt/cairnctl/provision/upgrade_memory.h"
 #include "mgmt/cairnctl/provision/upgrade_report.h"
 #include "mgmt/cli/change.h"
@@ -81,10 +82,13 @@ static int inspect(struct upgrade *u, size_t i, const json_t *files)
 		return output_fail(CTL_EXIT_CONFLICT, ERROR_HOST_IN_USE, "check the list of hosts",
 				   "%s belongs to another cluster; nothing was changed",
 				   m->host.name);
-	if (!is_selected(u, i))
-		return CTL_EXIT_OK;
-	int rc = installer_inspect(m, files);
+	int rc = upgrade_floor_check_host(m->host.name, status_of(u, i));
 
+	if (rc || !is_selected(u, i))
+		return rc;
+	rc = installer_inspect(m, files);
+	if (!rc)
+		rc = upgrade_floor_check_plan(m, u->restart.plan);
 	if (!rc)
 		rc = upgrade_memory_check(m, status_of(u, i));
 	if (rc)

@@ -22,15 +22,18 @@
 #include "mgmt/cli/backup_argument.h"
 #include "mgmt/cli/catalog.h"
 #include "mgmt/cli/chosen.h"
+#include "mgmt/cli/pool.h"
 #include "mgmt/cli/user.h"
 #include "mgmt/import/redis/redis_url.h"
 #include "mgmt/kv/kv_pipe.h"
 #include "mgmt/os/process.h"
 #include "mgmt/os/waiter.h"
 #include "replication/core/base.h"
+#include "replication/core/release.h"
 
 #define COLUMNS	     80u
 #define BANNER_BYTES 65536u /* of login scripts, before the far side speaks */
+#define VERSION_BYTES 48u
 #define QUEUE_BYTES  (REMOTE_FRAME_DATA_MAX + 1024u) /* an input, answers, signals */
 #define QUEUE_SIGNAL (QUEUE_BYTES - 256u)	     /* beyond that signals wait */
 #define SILENT_MS    6000 /* after a signal: more than the far side needs to end a command */
@@ -235,11 +238,20 @@ static int wait_for_ssh(struct remote *r)
 	return status;
 }
 
+/* The far side has read no command yet, and would complain if its input just ended. */
+static int fail_outdated(struct remote *r, const char *version)
+{
+	kill(r->ssh, SIGTERM);
+	return access_error_fail_outdated(r->host,
+					  pool_text(ACCESS_ERROR_OUTDATED " (%s)", version));
+}
+
 /* greet: waits until the far side speaks, for as long as ssh asks for passwords. */
 static int greet(struct remote *r)
 {
 	static const char greeting[] = REMOTE_FRAME_GREETING;
-	char line[sizeof(greeting)] = "", c;
+	char line[sizeof(greeting) + VERSION_BYTES] = "", c;
+	const char *version = line + strlen(greeting);
 	size_t n = 0;
 
 	for (uint32_t total = 0; total < BANNER_BYTES; total++) {
@@ -248,8 +260,9 @@ static int greet(struct remote *r)
 			close(r->to);
 			return fail_start(r, wait_for_ssh(r));
 		}
-		if (c == '\n' && strcmp(line, greeting) == 0)
-			return CTL_EXIT_OK;
+		line[n] = '\0';
+		if (c == '\n' && strncmp(line, greeting, strlen(greeting)) == 0)
+			return floor_exceeds(version) ? fail_outdated(r, version) : CTL_EXIT_OK;
 		if (c == '\n')
 			n = 0;
 		else if (n < sizeof(line) - 1)
@@ -625,6 +638,7 @@ static uint32_t columns(void)
 
 static void send_command(struct remote *r, const struct words *w)
 {
+	uint8_t start[3 * sizeof(uint32_t)];
 	uint32_t terminals = 0;
 
 	must(fcntl(r->to, F_SETFL, O_NONBLOCK) == 0);
@@ -637,7 +651,10 @@ static void send_command(struct remote *r, const struct words *w)
 		at += part;
 		flush_all(r);
 	}
-	push_numbers(r, FRAME_START, 0, terminals, columns());
+	store_u32(start, terminals);
+	store_u32(start + 4, columns());
+	store_u32(start + 8, RELEASE_CURRENT);
+	push(r, FRAME_START, 0, start, sizeof(start));
 }
 
 int remote_run(const struct ctl_call *call, const char *host)

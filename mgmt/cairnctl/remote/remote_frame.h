@@ -21,12 +21,12 @@
 #define REMOTE_FRAME_DATA_MAX  65536u
 #define REMOTE_FRAME_WINDOW    (1u << 20) /* bytes of input that may be on their way */
 #define REMOTE_FRAME_WORDS_MAX 262144u	  /* bytes of a command line */
-#define REMOTE_FRAME_ANSWER    8u	  /* bytes of what OPENED, START and EXIT carry */
+#define REMOTE_FRAME_ANSWER    8u	  /* bytes of what OPENED and EXIT carry */
 
 enum remote_frame_kind {
 	/* from the user's side */
 	FRAME_WORDS = 1, /* more of the command line: words, a zero behind each */
-	FRAME_START,  /* that was all of it; u32 bitmap of terminals by descriptor, u32 columns */
+	FRAME_START,  /* its end; u32 bitmap of terminals by descriptor, u32 columns, u32 release */
 	FRAME_OPENED, /* the answer to OPEN and CLOSE: u32 errno, u32 CTL_INPUT_* */
 	FRAME_SIGNAL, /* u32 signal that the user sent */
 	/* from both */

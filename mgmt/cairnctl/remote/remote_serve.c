@@ -25,8 +25,10 @@
 #include "mgmt/cli/pool.h"
 #include "mgmt/cli/process.h"
 #include "mgmt/cli/user.h"
+#include "mgmt/common/error_id.h"
 #include "mgmt/common/version.h"
 #include "replication/core/base.h"
+#include "replication/core/release.h"
 
 #define WORDS_MAX 128u
 #define SUDO_MS	  5000u
@@ -41,6 +43,7 @@ static struct {
 
 	char words[REMOTE_FRAME_WORDS_MAX + 1];
 	size_t words_bytes;
+	uint32_t release; /* of the user's cairnctl; 0.7.0 sends none */
 
 	/* Input on its way to the command; the listener's. */
 	int feed; /* -1: it has ended, or nobody reads it */
@@ -322,6 +325,7 @@ static bool hear_command(void)
 			far.user = (struct user_far) { far_open, far_append, far_reason,
 						       remote_frame_number(&frame, 0),
 						       remote_frame_number(&frame, 1) };
+			far.release = remote_frame_number(&frame, 2);
 			return true;
 		}
 		if (frame.kind != FRAME_WORDS ||
@@ -378,6 +382,12 @@ static int run(const struct ctl_call *call, enum ctl_role role, const char *name
 	char *argv[WORDS_MAX + 1];
 	struct ctl_call inner;
 	int argc = split(argv);
+
+	if (far.release != RELEASE_UNKNOWN && far.release < RELEASE_0_7_0)
+		return output_fail(CTL_EXIT_UNREACHABLE, ERROR_BELOW_FLOOR,
+				   "upgrade cairnctl on your own machine",
+				   "your cairnctl is older than " FLOOR_VERSION
+				   "; nothing was done");
 	int rc = args_parse(call->table, argc, argv, &inner);
 
 	if (rc)

@@ -16,6 +16,7 @@
 #include "mgmt/cairnd/monitoring/last_backup.h"
 #include "mgmt/cairnd/monitoring/region.h"
 #include "mgmt/common/ctl_proto.h"
+#include "mgmt/common/floor.h"
 #include "mgmt/common/log.h"
 
 static unsigned do_action(struct daemon *d, const char *action, struct http_body *body)
@@ -404,6 +405,15 @@ static bool is_cross_site(const struct http_request *request)
 	       (agent && strncmp(agent, "Mozilla/", 8) == 0 && host && is_dns_name(host));
 }
 
+/* Other programs may use the API whatever their age. So may 0.7.0's cairnctl, which has no name. */
+static bool is_outdated_cairnctl(const struct http_request *request)
+{
+	const char *agent = http_header(request, "User-Agent");
+
+	return agent && strncmp(agent, FLOOR_AGENT, strlen(FLOOR_AGENT)) == 0 &&
+	       floor_exceeds(agent + strlen(FLOOR_AGENT));
+}
+
 unsigned routes_handle(void *context, const struct http_request *request, struct http_body *body)
 {
 	struct problem p;
@@ -413,6 +423,10 @@ unsigned routes_handle(void *context, const struct http_request *request, struct
 		problem_set(&p, PROBLEM_API_CROSS_SITE,
 			    "the control socket does not accept requests from other web sites");
 		return refuse(&p, 403, body);
+	}
+	if (is_outdated_cairnctl(request)) {
+		problem_set(&p, PROBLEM_API_OLD_CAIRNCTL, "cairnctl is older than " FLOOR_VERSION);
+		return refuse(&p, 400, body);
 	}
 	return handle(context, routes, request, body);
 }

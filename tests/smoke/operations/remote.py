@@ -200,7 +200,7 @@ def silent(lab):
     and one that is repeated ends it at once."""
     path = lab.path("silent-ssh")
     with open(path, "w") as f:
-        f.write('#!/bin/sh\n[ "$3" = mute ] || echo "cairn-remote/1 "\nexec sleep 600\n')
+        f.write('#!/bin/sh\n[ "$3" = mute ] || echo "cairn-remote/1 9.0.0"\nexec sleep 600\n')
     os.chmod(path, 0o755)
     long = ("y" * 120000, "x" * 120000)  # more than a pipe takes
     for host, words, signals, seconds in (("mute", ("k", "v"), 1, 5), ("there", ("k", "v"), 1, 20),
