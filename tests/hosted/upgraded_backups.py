@@ -1,14 +1,12 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""upgraded_backups.py BUILD_DIR [BUILD_DIR_OF_0.5.0 BUILD_DIR_OF_0.6.0]: a continuous backup keeps
-its history through a rolling upgrade from 0.5.0 under load, and every cut on the way restores a
-consistent state."""
+"""upgraded_backups.py BUILD_DIR [BUILD_DIR_OF_THE_LAST_RELEASE]: a continuous backup keeps its
+history through a rolling upgrade under load, and every cut on the way restores a consistent
+state."""
 import os
-import re
 import signal
 import subprocess
 import sys
-from datetime import datetime
 from pathlib import Path
 from threading import Event, Thread
 
@@ -52,34 +50,8 @@ def audit(lab, source, value, until_ms):
     expect(total == BALANCE * len(ACCOUNTS), f"the accounts total {total} at {value}")
 
 
-def check_old_reader(lab, old, far, until_ms):
-    """Release 0.5.0 cannot see the new names, so it must not take its last state for the latest."""
-    new, lab.ctl_path = lab.ctl_path, f"{old}/mgmt/cairnctl"
-    latest = lab.ctl("backups", "verify", far)
-    expect(latest.code != 0, f"the old release succeeds with stale data: {latest}")
-    lab.ctl("backups", "verify", far, "--until", until_ms, code=0)
-    lab.ctl_path = new
-
-
-def state_ms(said):
-    instant = re.search(r"using the state as of (\S+)", said)[1]
-    return round(datetime.fromisoformat(instant).timestamp() * 1000)
-
-
-def check_later_reader(lab, later, far, cuts):
-    """Release 0.6.0 reads the new names, so a barrier, which it does not know, must not stop it."""
-    new, lab.ctl_path = lab.ctl_path, f"{later}/mgmt/cairnctl"
-    for until_ms in cuts.values():
-        said = lab.ctl("backups", "verify", far, "--until", until_ms, code=0).err
-        expect(state_ms(said) == until_ms, f"not {until_ms}: {said}")
-    said = lab.ctl("backups", "verify", far, code=0).err
-    expect(state_ms(said) >= max(cuts.values()), f"not the latest state: {said}")
-    lab.ctl_path = new
-
-
 def test(build, args):
-    old = args[0] if args else release.build("39f82e9f", build)
-    later = args[1] if args else release.build("91183bf9", build)
+    old = args[0] if args else release.build(release.previous(build), build)
     if not os.path.exists(f"{old}/mgmt/cairn-redis"):
         subprocess.run(["ninja", "-C", old, "mgmt/cairn-redis"], check=True, capture_output=True)
     with Lab(old) as lab:
@@ -100,15 +72,8 @@ def test(build, args):
             cuts[f"node{node}"] = put(lab, f"node{node}")
             lab.ctl("backups", "take", code=0)
             note(f"node {node} is upgraded")
-        until(lambda: put(lab, "new") and list(far.glob("deltas-*-*/*.age")), 120, "the new names")
-        until(lambda: list(far.glob("cairn-*keys-75bytes.age")), 120, "the barrier")
-        check_old_reader(lab, old, far, cuts["old"])
-        check_later_reader(lab, later, far, cuts)
-        lab.ctl("backups", "take", code=0)
         cuts["new"] = put(lab, "new")
-        check_later_reader(lab, later, far, cuts)
         expect(lab.recorders()[0]["history"] == history, "the history has continued")
-        expect(list(far.glob("*-snapshot-*.age")), "a full backup has a new name")
         period, = lab.ctl("backups", "list", "-o", "json", code=0).json()["periods"]
         expect(not period["broken"], f"{period}")
         stop.set()

@@ -7,11 +7,14 @@ import os
 import subprocess
 import sys
 import tempfile
+import time
 from pathlib import Path
 
 sys.path.insert(1, str(Path(__file__).resolve().parents[1] / "hosted"))
 sys.path.insert(1, str(Path(__file__).resolve().parents[1]))
 FIXTURES = Path(__file__).parent / "fixtures"
+# Release 0.7.0 stored this under the name of a full backup. A reader must ignore it.
+BARRIER = "This is not a backup. The later backups here need cairnctl 0.6.0 or later.\n"
 
 
 def write(build, version):
@@ -37,6 +40,9 @@ def check(build, fixture):
         subprocess.run(["tar", "-xf", fixture, "-C", root], check=True)
         cuts = json.loads(Path(root, "cuts.json").read_text())
         first = min(Path(root, "far").glob("*.age"))
+        cluster = first.name.split("Z-")[1][:16]
+        date = time.strftime("%Y-%m-%dT%H%M%SZ", time.gmtime(cuts["last"] / 1000 + 1))
+        Path(root, "far", f"cairn-{date}-{cluster}-1keys-75bytes.age").write_text(BARRIER)
         cases = [(value, [f"{root}/far", "--until", str(ms)]) for value, ms in cuts.items()]
         cases += [("last", [f"{root}/far"]), ("last", [first, "--until", "now"])]
         for value, words in cases:

@@ -319,14 +319,7 @@ uint64_t backup_catalog_count(const struct backup_catalog *c, uint64_t cluster)
 
 void backup_catalog_place(const struct backup_catalog *c, struct backup_file *full)
 {
-	full->named_s = full->is_legacy ? full->time_ms / MSEC_PER_SEC : 0;
-	for (const struct backup_file *f = c->files; f < c->files + c->count; f++) {
-		if (f->kind != BACKUP_FULL)
-			continue;
-		if (!full->is_legacy && f->order >= full->time_ms + full->lead_ms)
+	for (const struct backup_file *f = c->files; f < c->files + c->count; f++)
+		if (f->kind == BACKUP_FULL && f->order >= full->time_ms + full->lead_ms)
 			full->lead_ms = f->order + 1 - full->time_ms;
-		if (full->is_legacy &&
-		    f->named_s * MSEC_PER_SEC < full->time_ms + BACKUP_DATE_ERROR_MS)
-			full->named_s = max_u64(full->named_s, f->named_s + 1);
-	}
 }

@@ -26,7 +26,7 @@ enum backup_file_kind {
 struct backup_file {
 	const char *name; /* relative to the destination; borrowed */
 	enum backup_file_kind kind;
-	bool is_legacy; /* it has a name of release 0.5.0 */
+	bool is_legacy; /* its name has the format that releases before 0.6.0 wrote */
 	bool is_snapshot;
 	bool is_complete; /* it has the size that its name states, and is not known to be damaged */
 	uint64_t cluster, history, from, cut;
@@ -86,7 +86,7 @@ const struct backup_file *backup_catalog_last(const struct backup_catalog *c, ui
 /* Counts the cluster's complete full backups. */
 uint64_t backup_catalog_count(const struct backup_catalog *c, uint64_t cluster);
 
-/* Sets the fields that put a new full backup after all existing ones. */
+/* Sets lead_ms, which puts a new full backup after all existing ones. */
 void backup_catalog_place(const struct backup_catalog *c, struct backup_file *full);
 
 #endif

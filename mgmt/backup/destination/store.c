@@ -25,6 +25,7 @@
 #define APPLIANCE_SETUP "/usr/lib/cairn/setup"
 #define EXIT_NOT_FOUND	3
 #define FEW_SEGMENTS	2u   /* are listed singly, which spares another listing of the top */
+#define BARRIER_BYTES	75u  /* less than any encrypted file */
 #define FEW_FILES	100u /* are looked up singly instead of listing their directories */
 #define FIX_RCLONE	"check that rclone is installed, and that 'rclone ls' works for this path"
 
@@ -260,13 +261,10 @@ static void add_segment(struct backup_store *s, struct backup_segment g)
 	s->segments[at] = g;
 }
 
-static void add_barrier(struct backup_store *s, struct backup_file file)
+/* A barrier is a short text with the name of a legacy full backup (docs/design/backups.md). */
+static bool is_barrier(const struct backup_file *f)
 {
-	s->barriers = resize(s->barriers, s->barrier_count + 1, sizeof(file));
-	file.name = strdup(file.name);
-	if (!file.name)
-		feedback_no_memory();
-	s->barriers[s->barrier_count++] = file;
+	return f->kind == BACKUP_FULL && f->is_legacy && f->bytes == BARRIER_BYTES;
 }
 
 static void add_entry(struct backup_store *s, char *name, uint64_t bytes)
@@ -281,10 +279,7 @@ static void add_entry(struct backup_store *s, char *name, uint64_t bytes)
 		if (backup_segment_parse(name, &segment))
 			add_segment(s, segment);
 	} else if (backup_file_parse(name, bytes, &file)) {
-		if (file.kind == BACKUP_FULL && file.is_legacy &&
-		    file.bytes == BACKUP_BARRIER_BYTES)
-			add_barrier(s, file);
-		else
+		if (!is_barrier(&file))
 			backup_store_add(s, file);
 	} else if (fnmatch("*cairn-*.age*", name, 0) == 0 && fnmatch("*.partial", name, 0) != 0) {
 		snprintf(s->stranger, sizeof(s->stranger), "%.200s", name);
@@ -380,9 +375,6 @@ void backup_store_free(struct backup_store *s)
 {
 	for (size_t i = 0; i < s->catalog.count; i++)
 		free((void *)(uintptr_t)s->catalog.files[i].name);
-	for (size_t i = 0; i < s->barrier_count; i++)
-		free((void *)(uintptr_t)s->barriers[i].name);
-	free(s->barriers);
 	free(s->catalog.files);
 	free(s->segments);
 	*s = (struct backup_store) { s->location, s->feedback, s->configuration, s->is_scheduled,

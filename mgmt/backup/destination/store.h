@@ -11,8 +11,6 @@
 #include "mgmt/backup/destination/catalog.h"
 #include "mgmt/common/feedback.h"
 
-#define BACKUP_BARRIER_BYTES 75u /* less than any encrypted file; see barrier.h */
-
 /* Set the first group of fields, and zero the rest. */
 struct backup_store {
 	const char *location;
@@ -30,8 +28,6 @@ struct backup_store {
 	struct backup_catalog catalog;	 /* sorted */
 	struct backup_segment *segments; /* sorted by cluster, history and first cut */
 	size_t segment_count;
-	struct backup_file *barriers; /* which are not in the catalogue */
-	size_t barrier_count;
 	bool is_missing;		  /* the directory or bucket does not exist yet */
 	char stranger[BACKUP_NAME_BYTES]; /* a file that looks like a renamed backup, or "" */
 

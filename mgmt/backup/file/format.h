@@ -22,9 +22,8 @@
  *    8  u64 version   16  u32 writer   20  u32 CRC32C of the value
  *   24  u64 expiry time of a BACKUP_VALUE, Unix ms; 0 if none
  *
- * The label is a DELETED record of BACKUP_LABEL_KEY in the last chunk of records, which releases
- * before 0.6.0 ignore. It has the cut at offset 16, and the history at 24, whose top bit marks a
- * snapshot.
+ * The label is a DELETED record of BACKUP_LABEL_KEY in the last chunk of records. It has the cut at
+ * offset 16, and the history at 24, whose top bit marks a snapshot.
  *
  * The trailer (64 bytes) is the start of struct backup_end, and must end the file.
  */
@@ -75,7 +74,7 @@ struct backup_label {
 	uint64_t history; /* of the continuous backup at that time, or 0 */
 	uint64_t cut; /* of a snapshot with a history; otherwise the last cut before the backup */
 	bool is_snapshot;
-	bool exists; /* false for a delta, and before release 0.6.0 */
+	bool exists; /* false for a delta, and in files written before release 0.6.0 */
 };
 
 struct backup_end {

@@ -97,7 +97,7 @@ static bool continue_with_logs(struct restore *re)
 }
 
 /*
- * Like backup_chain_next(), but skip disposable keys, which backups before 0.3.0 contain, and
+ * Like backup_chain_next(), but skip disposable keys, which a stored backup may contain, and
  * set leases and the heads of logs aside.
  */
 static int next_data(struct restore *re, struct backup_record *r)

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "mgmt/backup/schedule/origin.h"
 
-#include <ctype.h>
 #include <inttypes.h>
 
 #include "dataplane/client/handle/direct.h"
@@ -10,23 +9,12 @@
 #include "mgmt/common/backup_schedule.h"
 #include "mgmt/common/error_id.h"
 #include "replication/core/crc.h"
-#include "replication/core/release.h"
 
 #define QUERY_MS     5000u
 #define PINNED_NS    2000000000ull
 #define RANDOM_CHARS 16
 
-void backup_origin_learn(struct backup_origin *origin, const json_t *status)
-{
-	const char *version = ask_text(json_object_get(status, CTL_FIELD_CLUSTER), "version", "");
-
-	if (!isdigit((unsigned char)version[0]))
-		return;
-	origin->is_upgraded |= strverscmp(version, release_name(RELEASE_0_6_0)) >= 0;
-	origin->knows_barriers |= strverscmp(version, release_name(RELEASE_0_7_0)) >= 0;
-}
-
-json_t *backup_origin_query(struct backup_origin *origin, struct feedback *o)
+json_t *backup_origin_query(const struct backup_origin *origin, struct feedback *o)
 {
 	char error[HTTP_CLIENT_ERROR_BYTES];
 	json_t *status = NULL;
@@ -37,7 +25,6 @@ json_t *backup_origin_query(struct backup_origin *origin, struct feedback *o)
 		feedback_fail(o, CTL_EXIT_UNREACHABLE, ERROR_BACKUP_NOT_TAKEN, "start the node",
 			      "cannot query the node at '%s': %s", origin->node->control_socket,
 			      error);
-	backup_origin_learn(origin, status);
 	return status;
 }
 
@@ -70,7 +57,7 @@ const char *backup_origin_marker(const char *destination, uint64_t random,
 	return out;
 }
 
-/* A cairnctl of release 0.5.0 keeps the marker's name when it changes the destination. */
+/* A schedule may still name the marker of its previous destination, which does not apply. */
 struct backup_store backup_origin_store(const json_t *schedule, bool is_scheduled,
 					struct feedback *o)
 {

@@ -13,8 +13,6 @@
 
 struct backup_origin {
 	uint64_t cluster;
-	bool is_upgraded;    /* every node understands the names of release 0.6.0 */
-	bool knows_barriers; /* no node would take one (barrier.h) for a backup */
 
 	const struct config *node; /* NULL for another host */
 	const char *config;	   /* the path of that node's configuration file */
@@ -32,11 +30,8 @@ struct backup_origin {
 	void *context;
 };
 
-/* Sets is_upgraded and knows_barriers if this status of a daemon shows that they hold. */
-void backup_origin_learn(struct backup_origin *origin, const json_t *status);
-
-/* Queries the node's daemon, and learns its version. Returns the caller's reference, or NULL. */
-json_t *backup_origin_query(struct backup_origin *origin, struct feedback *o);
+/* Returns the caller's reference to the status of the node's daemon, or NULL. */
+json_t *backup_origin_query(const struct backup_origin *origin, struct feedback *o);
 
 /* Opens a client. With `is_pinned`, it uses only the node itself. Returns an exit code. */
 int backup_origin_connect(const struct backup_origin *origin, uint32_t operations_max,

@@ -63,7 +63,6 @@ struct recorder {
 	struct recording_cut cut; /* in progress; or taken, and not yet published */
 	struct upload upload;
 	uint64_t segment, segment_end, segment_count; /* its first and last cut, and its deltas */
-	bool has_updated_barrier;
 	uint64_t description_stamp, settled_ms;
 
 	uint64_t pause_ns;
@@ -239,15 +238,12 @@ static void attempt_cut(struct recorder *r)
 /* A segment has only consecutive deltas of one recorder. */
 static void choose_segment(struct recorder *r, struct backup_file *delta)
 {
-	if (!r->origin->knows_barriers)
-		json_decref(backup_origin_query(r->origin, &(struct feedback) { 0 }));
 	if (delta->from != r->segment_end || ++r->segment_count >= SEGMENT_DELTAS) {
 		r->segment = delta->from;
 		r->segment_count = 0;
 	}
-	delta->is_legacy = !r->origin->is_upgraded;
 	delta->segment = r->segment;
-	r->segment_end = delta->is_legacy ? 0 : delta->cut;
+	r->segment_end = delta->cut;
 }
 
 /* All cuts from shared.stored to shared.current have the same data, so the delta fits each. */
@@ -274,9 +270,6 @@ static void start_upload(struct recorder *r)
 		.changes = r->changes,
 	};
 	choose_segment(r, &r->upload.delta);
-	r->upload.updates_barrier = r->origin->knows_barriers && !r->has_updated_barrier;
-	if (r->upload.updates_barrier)
-		r->has_updated_barrier = true;
 	r->changes = (struct backup_merge) { 0 };
 }
 
@@ -338,8 +331,6 @@ static void consume(struct recorder *r)
 		}
 		if (status == CAIRN_OK)
 			on_synced(r, (const struct watch_event *)e);
-		else if (status == CAIRN_OLD_RELEASE)
-			close_watch(r, "the cluster version is below 0.5.0", "");
 		else if (status != CAIRN_NOT_FOUND && status != CAIRN_NOT_SERVING)
 			close_watch(r, "cannot follow the changes: ", cairn_status_name(status));
 		return;

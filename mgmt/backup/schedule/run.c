@@ -1,11 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "mgmt/backup/schedule/run.h"
 
-#include <sys/mman.h>
 #include <unistd.h>
 
 #include "dataplane/client/include/cairn_lease.h"
-#include "mgmt/backup/destination/barrier.h"
 #include "mgmt/backup/destination/policy.h"
 #include "mgmt/backup/take/recording_client.h"
 #include "mgmt/cli/ask.h"
@@ -16,7 +14,6 @@
 
 #define LOCK_NAME   ".redis/backups"
 #define LOCK_TTL_NS (10 * NSEC_PER_SEC)
-#define ANCHOR_TEXT "This file's name links a full backup to the deltas after it.\n"
 
 struct run {
 	const struct backup_run_options *options;
@@ -195,35 +192,11 @@ static bool is_superseded(const struct run *r, const struct backup_file *full)
 	return differs;
 }
 
-/* Nodes of release 0.5.0 need this to find the deltas of a full backup. */
-static int put_anchor(struct run *r, struct backup_file anchor)
-{
-	int fd = memfd_create("anchor", MFD_CLOEXEC);
-	char name[BACKUP_NAME_BYTES];
-
-	if (fd < 0 || write(fd, ANCHOR_TEXT, strlen(ANCHOR_TEXT)) < 0)
-		feedback_no_memory();
-	anchor.kind = BACKUP_ANCHOR;
-	int rc = backup_store_put(&r->store, backup_file_name(&anchor, name), fd);
-
-	close(fd);
-	return rc;
-}
-
-static void update_barrier(const struct run *r, uint64_t next_ms)
-{
-	if (r->options->origin->knows_barriers)
-		backup_barrier_update(&r->store, r->options->origin->cluster, next_ms);
-}
-
 static int store(struct run *r, struct backup_file *full, int fd, char name[BACKUP_NAME_BYTES])
 {
 	backup_catalog_place(&r->store.catalog, full);
-	update_barrier(r, full->is_legacy ? 0 : full->time_ms);
 	int rc = backup_store_put(&r->store, backup_file_name(full, name), fd);
 
-	if (!rc && full->is_legacy && backup_file_is_base(full))
-		rc = put_anchor(r, *full);
 	if (!rc)
 		rc = list(r);
 	for (size_t i = 0; i < r->store.catalog.count && !rc; i++)
@@ -359,10 +332,8 @@ int backup_run_check(const struct backup_run_options *options, struct feedback *
 	r.client = target.client;
 	if (!rc)
 		rc = list(&r);
-	if (!rc) {
-		update_barrier(&r, 0);
+	if (!rc)
 		report(&r, false);
-	}
 	if (!rc && (backup_policy_is_due(&r.store.catalog, POLICY(&r)) || needs_repair(&r) ||
 		    backup_policy_mark_obsolete(&r.store.catalog, POLICY(&r))))
 		rc = work_with_lock(&r);

@@ -250,8 +250,6 @@ int backup_seal_full(const struct backup_seal_options *options, struct backup_fi
 	rc = end(&s, rc, &p.feedback.failure, ret_fd);
 	if (!rc)
 		*ret_file = (struct backup_file) { .kind = BACKUP_FULL,
-						   .is_legacy =
-							   !origin->is_upgraded || !e->label.exists,
 						   .is_snapshot = e->label.is_snapshot,
 						   .is_complete = true,
 						   .cluster = origin->cluster,

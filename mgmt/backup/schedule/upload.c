@@ -5,7 +5,6 @@
 #include <sys/resource.h>
 #include <unistd.h>
 
-#include "mgmt/backup/destination/barrier.h"
 #include "mgmt/cli/ask.h"
 #include "mgmt/os/clock.h"
 
@@ -13,16 +12,6 @@
 #define BYTES_PER_MS_MIN 50u
 #define RETRY_MS	 500u /* doubles up to 8 s */
 #define NICE		 5
-
-static void update_barrier(const struct upload *u)
-{
-	struct feedback ignored = { 0 };
-	struct backup_store s = backup_origin_store(u->schedule, true, &ignored);
-
-	if (backup_store_list(&s) == CTL_EXIT_OK)
-		backup_barrier_update(&s, u->delta.cluster, u->delta.time_ms);
-	backup_store_free(&s);
-}
 
 /* The ID is that of the restored backup, and must not depend on the attempt. */
 static int run(const void *context)
@@ -43,8 +32,6 @@ static int run(const void *context)
 	int rc = backup_seal_delta(u.schedule, &head, &u.changes, &fd, &o);
 
 	d->bytes = (uint64_t)lseek(fd, 0, SEEK_END);
-	if (!rc && u.updates_barrier)
-		update_barrier(&u);
 	rc = rc ? rc : backup_store_put(&s, backup_file_name(d, name), fd);
 	if (rc)
 		json_dumpfd(json_pack("{s:o}", "error",

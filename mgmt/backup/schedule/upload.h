@@ -12,7 +12,6 @@
 struct upload {
 	struct backup_file delta;    /* without its name and size */
 	struct backup_merge changes; /* finished; the upload owns it */
-	bool updates_barrier;	     /* before the delta is stored */
 
 	const json_t *schedule;
 	struct process child;

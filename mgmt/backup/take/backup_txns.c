@@ -278,14 +278,9 @@ static int correct(struct backup_txns *t, const struct cairn_event *state)
 	return CTL_EXIT_OK;
 }
 
-/* Closes the watch if a node's release is too old for it. No transaction has run in that case. */
 static int check_status(struct backup_txns *t, enum cairn_status status)
 {
-	if (status != CAIRN_OLD_RELEASE || t->deferred_bytes != 0)
-		return status == CAIRN_OK ? CTL_EXIT_OK : kv_scan_report(t->feedback, status);
-	backup_watch_close(&t->watch);
-	t->gaps = 0;
-	return CTL_EXIT_OK;
+	return status == CAIRN_OK ? CTL_EXIT_OK : kv_scan_report(t->feedback, status);
 }
 
 struct gap_count {
@@ -317,7 +312,6 @@ static int await_sync(struct backup_txns *t, struct watch_event *ret_synced)
 
 		if (is_outrun(t, &gaps, start_ns)) {
 			backup_watch_close(&t->watch);
-			t->is_outrun = true;
 			break;
 		}
 		enum cairn_status status = backup_watch_next(&t->watch, WAIT_NS, &e);
@@ -366,8 +360,7 @@ int backup_txns_begin(struct backup_txns *t)
 	rc = open_watch(t, t->wants_cut);
 	if (rc || t->is_cut || !t->wants_cut)
 		return rc;
-	feedback_warn(t->feedback, "%s, " NO_SNAPSHOT,
-		      t->is_outrun ? TOO_FAST : "the cluster version is below 0.5.0");
+	feedback_warn(t->feedback, TOO_FAST ", " NO_SNAPSHOT);
 	return open_watch(t, false);
 }
 
@@ -377,7 +370,7 @@ static int abandon_cut(struct backup_txns *t)
 	struct backup_record r;
 	bool written;
 
-	feedback_warn(t->feedback, "" TOO_FAST ", " NO_SNAPSHOT);
+	feedback_warn(t->feedback, TOO_FAST ", " NO_SNAPSHOT);
 	backup_watch_close(&t->watch);
 	t->is_cut = false;
 	t->gaps = 0; /* the new watch starts with a gap */
@@ -393,19 +386,6 @@ static int abandon_cut(struct backup_txns *t)
 		t->file_error = backup_add(t->file, &deletion);
 	}
 	return check_status(t, backup_watch_open(&t->watch, 0));
-}
-
-/* Release 0.5.0 looks for the number in a record. */
-static void note_cut(struct backup_txns *t, uint64_t number)
-{
-	struct backup_record r = deletion_of(cairn_text(WATCH_CUT_COUNTER));
-
-	t->cut = number;
-	t->cut_ms = kv_ttl_now_ms();
-	r.kind = BACKUP_VALUE;
-	r.version = number;
-	if (number != 0)
-		write_record(t, &r);
 }
 
 int backup_txns_cut(struct backup_txns *t)
@@ -434,7 +414,8 @@ int backup_txns_cut(struct backup_txns *t)
 		t->paused_ns += result.paused_ns;
 		t->numbered &= result.counter == STATUS_OK;
 		if (synced.quiet) {
-			note_cut(t, result.number);
+			t->cut = result.number;
+			t->cut_ms = kv_ttl_now_ms();
 		} else if (synced.gaps != t->gaps) {
 			t->gaps = synced.gaps;
 			rescans++;
@@ -463,7 +444,7 @@ static int converge(struct backup_txns *t)
 		t->blocked_ns = 0;
 		backup_watch_drain(&t->watch, t->pausing);
 		rc = await_sync(t, &synced);
-		if (rc || !t->watch.watcher || (synced.quiet && synced.gaps == t->gaps))
+		if (rc || (synced.quiet && synced.gaps == t->gaps))
 			return rc;
 		if (synced.quiet) {
 			t->gaps = synced.gaps;
@@ -488,12 +469,7 @@ int backup_txns_finish(struct backup_txns *t)
 	int rc;
 
 	backup_progress_step(t->watch.progress, "catching up", 0);
-	rc = t->watch.watcher && !t->is_cut ? converge(t) : CTL_EXIT_OK;
-	/* An older node may have been upgraded since it refused the watch, so try a new one. */
-	if (!rc && !t->watch.watcher) {
-		rc = check_status(t, backup_watch_open(&t->watch, 0));
-		rc = rc ? rc : converge(t);
-	}
+	rc = t->is_cut ? CTL_EXIT_OK : converge(t);
 	backup_watch_close(&t->watch);
 	if (!rc && backup_watch_cluster(&t->watch) != cairn_cluster(t->client))
 		rc = kv_scan_report(t->feedback, CAIRN_CONFLICT);

@@ -23,7 +23,7 @@ struct backup_txns {
 	uint64_t keys;
 	uint64_t patience_ns;
 	bool wants_cut;
-	bool numbered; /* store the cut's number, as the version of WATCH_CUT_COUNTER */
+	bool numbered; /* give the cut a number, which is the version of WATCH_CUT_COUNTER */
 
 	bool is_cut; /* otherwise the caller must copy the logs with backup_logs.h */
 	uint64_t cut, cut_ms, paused_ns; /* `cut` is 0 without a number */
@@ -36,7 +36,6 @@ struct backup_txns {
 	uint32_t gaps; /* of the watch, at the start of the last scan */
 	uint64_t scanned_bytes, deferred_bytes;
 	uint32_t flushes;
-	bool is_outrun;		 /* the cut watch was closed because of its gaps */
 	bool pausing;		 /* the current round asks the nodes to delay new transactions */
 	uint64_t overflow_bytes; /* written early because the spool was full */
 	uint64_t blocked_ns;	 /* the time that this has taken in the current round */

@@ -48,8 +48,7 @@ void backups_warn_of_key(const json_t *recipients);
 
 /* Both set up an origin: the node with this configuration file, or run->origin for a host. */
 int backups_open_node(const char *config, struct backup_origin *ret);
-int backups_open_host(struct fleet_host *host, const json_t *status,
-		      const struct backup_run_options *run);
+int backups_open_host(struct fleet_host *host, const struct backup_run_options *run);
 
 /* See backup_origin.confirm. */
 int backups_confirm_schedule(const char *config, const json_t *schedule, struct feedback *o);
@@ -68,11 +67,5 @@ int backups_await(const json_t *sockets, uint64_t requested_s, uint64_t wait_ms)
 
 /* Prints that a stored backup is not a snapshot, and returns the exit code. */
 int backups_fail_no_snapshot(const char *name);
-
-/* Returns true if this machine can try to list a destination that a node has reported. */
-bool backups_is_readable_here(const char *destination);
-
-/* Counts the cluster's backups at the destination. If it cannot, it warns and returns 0. */
-uint64_t backups_count_from_here(const json_t *schedule, uint64_t cluster);
 
 #endif

@@ -37,7 +37,7 @@ static const char *time_text(uint64_t ms)
 }
 
 /* A node must not choose rclone's options on this machine, which a connection string could. */
-bool backups_is_readable_here(const char *destination)
+static bool is_readable_here(const char *destination)
 {
 	return destination[0] == '/'
 		       ? access(destination, F_OK) == 0
@@ -46,7 +46,7 @@ bool backups_is_readable_here(const char *destination)
 
 static int check_destination(const char *destination)
 {
-	if (backups_is_readable_here(destination))
+	if (is_readable_here(destination))
 		return CTL_EXIT_OK;
 	return output_fail(
 		CTL_EXIT_NOT_FOUND, ERROR_DESTINATION_FAILED,
@@ -81,7 +81,7 @@ static int find_source(const struct ctl_call *call, const char **ret_source, uin
 
 /* ---- list ------------------------------------------------------------------------------------ */
 
-/* Names before release 0.6.0 do not always show whether a backup is a snapshot. */
+/* A legacy name does not always show whether a backup is a snapshot. */
 static json_t *make_row(const struct backup_file *f, uint64_t time_ms, const char *path,
 			bool is_encrypted)
 {

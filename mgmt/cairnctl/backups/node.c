@@ -90,8 +90,7 @@ static const json_t *describe_host(const struct backup_origin *origin, struct fe
 	return fleet_step(host, 1, "describe") == CTL_EXIT_OK ? host->response : NULL;
 }
 
-int backups_open_host(struct fleet_host *host, const json_t *status,
-		      const struct backup_run_options *run)
+int backups_open_host(struct fleet_host *host, const struct backup_run_options *run)
 {
 	static const char *argv[SSH_ARGV_MAX];
 
@@ -107,7 +106,6 @@ int backups_open_host(struct fleet_host *host, const json_t *status,
 		strtoull(ask_text(host->response, "cluster", ""), NULL, 16), .export = argv,
 		.export_options.prepare = chosen_export, .describe = describe_host, .context = host
 	};
-	backup_origin_learn(run->origin, status);
 	return rc;
 }
 

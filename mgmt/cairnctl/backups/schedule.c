@@ -180,7 +180,7 @@ static int store_schedule(struct nodes *n, json_t *schedule, const char *what)
 		what);
 }
 
-/* Returns the first host that does not see the marker, or NULL. Release 0.5.0 does not check. */
+/* Returns the first host that does not see the marker, or NULL. */
 static const struct fleet_host *find_unmarked(const struct nodes *n)
 {
 	for (size_t i = 0; i < n->at.count; i++)
@@ -234,28 +234,9 @@ static int check_schedule(struct nodes *n, json_t *schedule, bool is_named)
 	if (!rc && needs_marker(schedule) && is_named &&
 	    (find_unmarked(n) || !backup_origin_store(schedule, true, NULL).marker))
 		rc = mark_destination(n, schedule);
-	for (size_t i = 0; i < n->at.count && !rc; i++) {
-		const json_t *response = n->at.hosts[i].response;
-
-		n->existing = max_u64(n->existing, ask_number(response, "existing"));
-		if (!json_object_get(response, "existing") &&
-		    ask_number(schedule, "continuous_s") != 0)
-			return output_fail(
-				CTL_EXIT_CONFLICT, ERROR_SCHEDULE_UNAVAILABLE,
-				"upgrade all nodes first",
-				"--continuous needs release 0.5.0, but %s has an earlier one",
-				n->at.hosts[i].name);
-	}
-	const json_t *first = n->at.hosts[0].response;
-	uint64_t keep = ask_number(schedule, "keep");
-
-	/* Release 0.4.0 does not count them, and 0.5.0 retains a number instead of a period. */
-	if (!rc && n->existing == 0 && !json_object_get(first, "existing"))
-		n->existing = backups_count_from_here(
-			schedule, strtoull(ask_text(first, "cluster", ""), NULL, 16));
-	n->obsolete = json_object_get(first, "obsolete") || keep == 0
-			      ? ask_number(first, "obsolete")
-			      : n->existing - min_u64(n->existing, keep);
+	for (size_t i = 0; i < n->at.count && !rc; i++)
+		n->existing = max_u64(n->existing, ask_number(n->at.hosts[i].response, "existing"));
+	n->obsolete = ask_number(n->at.hosts[0].response, "obsolete");
 	return rc;
 }
 
@@ -268,7 +249,7 @@ static int install(struct nodes *n, json_t *schedule, const char *what)
 	for (size_t i = 0; i < n->at.count; i++)
 		requested_s =
 			max_u64(requested_s, ask_number(n->at.hosts[i].response, "now_s") + 1);
-	/* Release 0.5.0 may already have named a backup after the previous request's second. */
+	/* The times of requests order the schedules, so two quick requests must not share one. */
 	if (previous_s >= requested_s && previous_s < requested_s + 2)
 		requested_s = previous_s + 1;
 	backups_set_number(schedule, "requested_s", requested_s);
@@ -516,6 +497,6 @@ int backups_take(const struct ctl_call *call)
 		backups_warn_of_key(json_object_get(schedule, "recipients"));
 	if (!rc)
 		rc = config ? backups_open_node(config, &origin)
-			    : backups_open_host(n.at.hosts, n.status, &run);
+			    : backups_open_host(n.at.hosts, &run);
 	return rc ? rc : take_once(&run, schedule);
 }

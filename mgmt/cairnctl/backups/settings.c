@@ -204,22 +204,6 @@ int backups_read_rclone(json_t *schedule)
 
 /* ---- consequences ---------------------------------------------------------------------------- */
 
-uint64_t backups_count_from_here(const json_t *schedule, uint64_t cluster)
-{
-	struct backup_store s = { ask_text(schedule, "destination", ""),
-				  .feedback = &(struct feedback) { 0 } };
-
-	if (!backups_is_readable_here(s.location) || backup_store_list(&s) != CTL_EXIT_OK)
-		output_note(
-			"warning: nodes before 0.5.0 cannot check whether this schedule deletes "
-			"existing backups in '%s'",
-			s.location);
-	uint64_t count = backup_catalog_count(&s.catalog, cluster);
-
-	backup_store_free(&s);
-	return count;
-}
-
 static uint64_t retention_s(const json_t *schedule)
 {
 	uint64_t keep = ask_number(schedule, "keep");

@@ -159,6 +159,16 @@ static void put_delta(struct world *w, uint64_t from)
 	w->recorded = f.cut;
 }
 
+/* Nodes gave a legacy backup the first second that no listed backup of a plausible date had. */
+static void place_legacy(const struct backup_catalog *c, struct backup_file *full)
+{
+	full->named_s = full->time_ms / 1000;
+	for (const struct backup_file *f = c->files; f < c->files + c->count; f++)
+		if (f->kind == BACKUP_FULL &&
+		    f->named_s * 1000 < full->time_ms + BACKUP_DATE_ERROR_MS)
+			full->named_s = max_u64(full->named_s, f->named_s + 1);
+}
+
 /* Rivals have the same listing, and recorders may store a delta between their cuts. */
 static void take(struct world *w, uint64_t rivals)
 {
@@ -167,7 +177,10 @@ static void take(struct world *w, uint64_t rivals)
 		struct backup_file f = start_file(w, BACKUP_FULL);
 
 		f.is_snapshot = f.is_legacy || draw(w, 50) != 0;
-		backup_catalog_place(&w->catalog, &f);
+		if (f.is_legacy)
+			place_legacy(&w->catalog, &f);
+		else
+			backup_catalog_place(&w->catalog, &f);
 		put(w, f);
 		f.kind = BACKUP_ANCHOR;
 		if (f.is_legacy && f.history != 0)
