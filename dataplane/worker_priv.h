@@ -31,6 +31,7 @@ struct worker_ahead {
 struct worker {
 	struct worker_stats *stats;
 	uint64_t housekeeping_ns; /* next one due */
+	uint64_t written_seq;	  /* the log's next sequence number at the last write_log */
 	bool link_up;
 	struct background background;
 	struct loop_timer loop;

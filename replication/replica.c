@@ -432,9 +432,27 @@ void replica_clocks_bound(const struct replica *r, uint64_t at_ns, uint64_t now_
 
 uint16_t replica_clocks(struct replica *r, uint64_t now_ns, uint8_t *out, uint32_t *ret_news)
 {
-	*ret_news = r->clocks.revision;
-	deadlines_update_writers(r, now_ns);
-	return clocks_pack(&r->clocks, 0, now_ns, out);
+	uint16_t bytes = deadlines_record(r, now_ns, out);
+
+	*ret_news = outage_news(&r->outage, &r->clocks);
+	return bytes;
+}
+
+uint32_t replica_clock_generation(const struct replica *r)
+{
+	return r->clocks.generation;
+}
+
+uint64_t replica_outage_ms(const struct replica *r)
+{
+	return r->outage.counted_ms;
+}
+
+void replica_set_wall(struct replica *r, int64_t offset_ms, uint64_t now_ns)
+{
+	r->limits.has_wall = true;
+	r->limits.wall_offset_ms = offset_ms;
+	deadlines_count_outage(r, now_ns);
 }
 
 /* ---- recovery -------------------------------------------------------------------------------- */
@@ -442,10 +460,9 @@ uint16_t replica_clocks(struct replica *r, uint64_t now_ns, uint8_t *out, uint32
 struct recover_result replica_recover(struct replica *r, const struct recovered *in)
 {
 	if (in->kind == RECOVER_CLOCKS)
-		return (struct recover_result) {
-			.malformed = !clocks_merge(&r->clocks, r->config.node, in->message->value,
-						   in->message->value_bytes, 0)
-		};
+		return (struct recover_result) { .malformed = !deadlines_recover(
+							 r, in->message->value,
+							 in->message->value_bytes) };
 	if (in->kind != RECOVER_NOTE || in->message->request_id.client != 0)
 		return is_raft(r) ? raft_shard_recover(r, in) : hermes_shard_recover(r, in);
 	r->floor = max_u64(r->floor, in->message->ts.version);

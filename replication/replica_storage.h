@@ -61,13 +61,19 @@ int64_t replica_ttl_ms(struct replica *r, struct value v, uint64_t now_ns);
  */
 uint16_t replica_clocks(struct replica *r, uint64_t now_ns, uint8_t *out, uint32_t *ret_news);
 
+/* Returns the generation of the clock on which this process sets TTLs, or 0 if it has none. */
+uint32_t replica_clock_generation(const struct replica *r);
+
+/* Call regularly with the node's wall clock minus local time. */
+void replica_set_wall(struct replica *r, int64_t offset_ms, uint64_t now_ns);
+
 /* Returns what the clocks will read at at_ns, unless they jump. */
 void replica_clocks_bound(const struct replica *r, uint64_t at_ns, uint64_t now_ns,
 			  struct clocks_bound *ret);
 
 /*
- * Returns the Unix time from which replica_left_ms counts to an expiry date. *ret_news is as in
- * replica_clocks.
+ * Returns the Unix time from which replica_left_ms counts to an expiry date. *ret_news grows
+ * when a steady clock has jumped or is new.
  */
 uint64_t replica_wall_ms(const struct replica *r, uint64_t now_ns, uint32_t *ret_news);
 

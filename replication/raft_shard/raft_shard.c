@@ -139,7 +139,7 @@ static void look(struct replica *r)
 	r->deposed = has_committed ? (uint8_t)~replica_bit(leader) : 0;
 	if (leader == r->config.node) {
 		if (rs->led_term != raft_term(rs->raft))
-			deadlines_on_elected(r);
+			deadlines_retire_clock(r);
 		rs->leader_commit = max_u64(rs->leader_commit, raft_commit(rs->raft));
 		rs->led_term = raft_term(rs->raft);
 	}

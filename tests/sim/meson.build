@@ -49,6 +49,7 @@ sim_rig_sources = files(
   'sim_node.c',
   'sim_loop.c',
   'sim_operator.c',
+  'sim_outage.c',
   'sim_overlap.c',
   'sim_probe.c',
   'sim_quorum.c', 'sim_quota.c',

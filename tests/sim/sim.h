@@ -36,6 +36,7 @@
 #include "tests/sim/sim_loss.h"
 #include "tests/sim/sim_move.h"
 #include "tests/sim/sim_net.h"
+#include "tests/sim/sim_outage.h"
 #include "tests/sim/sim_overlap.h"
 #include "tests/sim/sim_probe.h"
 #include "tests/sim/sim_quota.h"
@@ -297,6 +298,7 @@ struct sim {
 	struct sim_images *images;
 	struct sim_availability availability;
 	struct sim_probe probe;
+	struct sim_outage outage;
 	struct sim_restart restart;
 	struct sim_lap lap;
 	struct sim_quota quota;

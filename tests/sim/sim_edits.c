@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 
+#include "replication/core/expiry/outage.h"
 #include "replication/core/slot.h"
 #include "tests/check/check_edit.h"
 #include "tests/sim/sim.h"
@@ -108,12 +109,43 @@ uint64_t sim_edits_wall_ms(const struct sim *s, uint8_t node)
 	uint64_t ns = sim_freeze_wall_ns(s, node);
 
 	if (s->phase != PHASE_FAULTS) /* mended */
-		return furthest_ms(s, 2) + s->now_ns / MS;
+		return sim_outage_wall_ms(s, node, furthest_ms(s, 2) + s->now_ns / MS);
 	return (ns / w->every_ns % 2 ? w->other_ms : w->ms) + ns / MS;
+}
+
+bool sim_edits_wall_is_set(const struct sim *s)
+{
+	return furthest_ms(s, 2) >= OUTAGE_DATE_MIN_MS + YEAR_MS;
+}
+
+/* Returns the earliest date that can be set, and that enough clocks may not have passed. */
+static uint64_t earliest_date_ms(const struct sim *s)
+{
+	const struct wall *wall = s->edits->wall;
+	uint64_t best = UINT64_MAX;
+
+	for (uint32_t i = 0; i < 2u * s->plan.nodes; i++) {
+		uint64_t ms = i % 2 ? wall[i / 2].ms : wall[i / 2].other_ms;
+		uint32_t not_later = 0;
+
+		for (uint8_t n = 0; n < s->plan.nodes; n++)
+			not_later += min_u64(wall[n].ms, wall[n].other_ms) <= ms;
+		if (ms >= OUTAGE_DATE_MIN_MS && not_later >= s->edits->clocks_needed)
+			best = min_u64(best, ms);
+	}
+	return best;
+}
+
+uint64_t sim_edits_wall_error_ms(const struct sim *s)
+{
+	uint64_t latest_ms = furthest_ms(s, s->edits->clocks_needed);
+
+	return latest_ms - min_u64(latest_ms, earliest_date_ms(s));
 }
 
 void sim_edits_view(struct sim *s, const struct view *v)
 {
+	sim_outage_on_view(s, v);
 	if (__builtin_popcount(v->members | v->homes | (sim_is_raft(s) ? v->witnesses : 0)) < 2)
 		s->edits->clocks_needed = 1;
 }
@@ -139,6 +171,7 @@ void sim_edits_reset(struct sim *s)
 	e->rng = rng_make(s->seed, STREAM);
 	e->keys = 0;
 	e->clocks_needed = 2;
+	sim_outage_reset(s);
 	draw_walls(s);
 	for (uint32_t i = 0; i < LIVE && s->plan.edits_ms != 0; i++)
 		e->live[i] = new_key(e);
@@ -420,6 +453,9 @@ static void set_times(const struct sim *s, struct edits_key *k)
 		/* Between two looks at it a wall clock goes by the steady one. */
 		if (o->timing == EDIT_AT)
 			o->earliest_ns = (k->ms[i] - min_u64(k->ms[i], zero_ms + 1)) * MS;
+		else
+			o->earliest_ns -=
+				min_u64(o->earliest_ns, sim_outage_allowance_ns(s, o->start_ns));
 		if (s->clock_has_raced) {
 			o->earliest_ns = 0;
 			o->longest_ms = UINT32_MAX;
@@ -429,6 +465,8 @@ static void set_times(const struct sim *s, struct edits_key *k)
 
 void sim_edits_verify(struct sim *s)
 {
+	for (uint8_t n = 0; n < s->plan.nodes; n++)
+		sim_outage_observe(s, n);
 	for (uint32_t key = 0; key < s->edits->keys; key++) {
 		struct edits_key *k = &s->edits->key[key];
 		const struct check_edit *o;

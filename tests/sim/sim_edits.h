@@ -31,6 +31,12 @@ bool sim_edits_is(const struct sim *s, const uint8_t *key, uint32_t key_bytes);
 /* sim_edits_wall_ms: what that node's wall clock shows now. */
 uint64_t sim_edits_wall_ms(const struct sim *s, uint8_t node);
 
+/* Returns true if the mended wall clocks show a date from which an outage counts. */
+bool sim_edits_wall_is_set(const struct sim *s);
+
+/* Returns by how much the wall clocks of a majority may overstate an outage. */
+uint64_t sim_edits_wall_error_ms(const struct sim *s);
+
 /* sim_edits_view: each new view is told, since it says whose wall clocks count. */
 void sim_edits_view(struct sim *s, const struct view *v);
 

@@ -611,6 +611,7 @@ void sim_node_crash(struct sim *s, uint8_t node)
 	if (s->plan.service.on && !s->is_disaster)
 		sim_verify_resets(s, node);
 	sim_trust_on_crash(s, node);
+	sim_outage_observe(s, node);
 	sim_freeze_thaw(s, node);
 	n->up = false;
 	for (uint16_t i = 0; i < sim_workers(s, node); i++) {

@@ -18,6 +18,7 @@
 struct sim_restart {
 	enum { RESTART_MARK, RESTART_SAVE, RESTART_READ, RESTART_COMPARE } step;
 	uint16_t shard;		     /* the next one to write or read */
+	uint64_t written;	     /* bitmap of the shards that had space for their key */
 	uint32_t count, capacity;    /* of `saved` */
 	struct sim_saved_key *saved; /* allocated; serves any number of seeds */
 };

@@ -2,7 +2,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """stored_log.py BUILD_DIR [--write]: the stored logs of three nodes with each cluster version open
 with their keys, and reach the current version. The logs include the records of the peers' marks,
-and a long inline value. --write stores the logs of this build for the current version."""
+a long inline value and, from 0.8.0, dated TTL clocks.
+--write stores the logs of this build for the current version."""
 import lzma
 import struct
 import sys
@@ -16,6 +17,7 @@ CURRENT = "0.8.0"
 FEATURES = {"0.4.0": 0xa00, "0.5.0": 0x1a00, "0.6.0": 0x3a00, "0.7.0": 0x7a00, "0.8.0": 0xfa00}
 LONG = "0123456789" * 120
 NODES = 3
+CENTURY = "876000h"
 
 
 class StoredLab(Lab):
@@ -40,6 +42,7 @@ def check(build, version, write):
         logs = [node / "data" / "stream-0.wal" for node in nodes]
         for _ in range(50 if write else 1):  # long enough for the nodes to log the marks
             lab.ctl("kv", "put", "key", "stored" if write else "new", code=0)
+        lab.ctl("kv", "put", "timed", "stored" if write else "new", "--ttl", CENTURY, code=0)
         until(lambda: lab.ctl("kv", "put", "long", LONG if write else LONG[::-1], code=0) and
               features(logs[0].read_bytes()) & 0x800, 20, "the nodes store the value inline")
         lab.ctl("lab", "kill", "all", code=0)
@@ -60,6 +63,8 @@ def check(build, version, write):
         for n in range(NODES):
             expect(lab.ctl("kv", "get", "key", "--node", n, code=0).out == "stored\n", "the value")
             expect(lab.ctl("kv", "get", "long", "--node", n, code=0).out == LONG + "\n", "the long")
+        if FEATURES[version] >= FEATURES["0.8.0"]:
+            expect(lab.ctl("kv", "get", "timed", code=0).out == "stored\n", "the key with a TTL")
         until(lambda: lab.ctl("cluster", "info", "-o", "json").json()["cluster"]["version"]
               == CURRENT, 20, f"the cluster version is {CURRENT}")
 

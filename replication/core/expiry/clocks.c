@@ -221,15 +221,26 @@ bool clocks_bound_precedes(const struct clocks_bound *b, const struct deadline *
 	return i != 0 && d->due_ms > d->began_ms;
 }
 
+uint8_t clocks_reporting(const struct clocks *c, uint64_t within_ns, uint64_t now_ns)
+{
+	uint8_t nodes = (uint8_t)(1u << c->node);
+
+	for (uint8_t n = 0; n < NODES_MAX; n++)
+		if ((c->reported >> n & 1) && now_ns - c->reported_ns[n] < within_ns)
+			nodes |= (uint8_t)(1u << n);
+	return nodes;
+}
+
 static void read_walls(const struct clocks *c, uint8_t nodes, uint64_t own_ms, uint64_t within_ns,
 		       uint64_t now_ns, uint64_t ms[NODES_MAX])
 {
+	nodes &= clocks_reporting(c, within_ns, now_ns);
 	for (uint8_t n = 0; n < NODES_MAX; n++) {
 		if (!(nodes >> n & 1))
 			continue;
 		if (n == c->node)
 			ms[n] = own_ms;
-		else if ((c->reported >> n & 1) && now_ns - c->reported_ns[n] < within_ns)
+		else
 			ms[n] = (uint64_t)max_i64(
 				(int64_t)(now_ns / NSEC_PER_MSEC) + c->wall_offset_ms[n], 1);
 	}
@@ -265,6 +276,23 @@ uint64_t clocks_agreed_ms(const struct clocks *c, uint8_t nodes, uint64_t own_ms
 	return 2 * agreeing > __builtin_popcount(nodes) ? median : 0;
 }
 
+uint64_t clocks_wall_ceiling_ms(const struct clocks *c, uint8_t nodes, uint64_t own_ms,
+				uint64_t within_ns, uint64_t now_ns)
+{
+	uint64_t ms[NODES_MAX] = { 0 }, best = 0;
+
+	read_walls(c, nodes, own_ms, within_ns, now_ns, ms);
+	for (uint8_t n = 0; n < NODES_MAX; n++) {
+		int not_later = 0;
+
+		for (uint8_t other = 0; other < NODES_MAX; other++)
+			not_later += ms[other] != 0 && ms[other] <= ms[n];
+		if (2 * not_later > __builtin_popcount(nodes) && (best == 0 || ms[n] < best))
+			best = ms[n];
+	}
+	return best;
+}
+
 uint16_t clocks_pack(struct clocks *c, uint64_t wall_ms, uint64_t now_ns, uint8_t *out)
 {
 	uint16_t bytes = CLOCKS_HEAD_BYTES;
@@ -289,7 +317,8 @@ uint16_t clocks_pack(struct clocks *c, uint64_t wall_ms, uint64_t now_ns, uint8_
 
 static bool is_well_formed(const uint8_t *in, uint32_t bytes)
 {
-	if (bytes % CLOCKS_ONE_BYTES != CLOCKS_HEAD_BYTES || load_u64(in) > DEADLINE_MS_MAX)
+	if (bytes > CLOCKS_BYTES_MAX || bytes % CLOCKS_ONE_BYTES != CLOCKS_HEAD_BYTES ||
+	    load_u64(in) > DEADLINE_MS_MAX)
 		return false;
 	for (uint32_t at = CLOCKS_HEAD_BYTES; at < bytes; at += CLOCKS_ONE_BYTES)
 		if (writer_node(load_u32(in + at)) >= NODES_MAX ||
@@ -297,6 +326,12 @@ static bool is_well_formed(const uint8_t *in, uint32_t bytes)
 		    load_u64(in + at + 20) > DEADLINE_MS_MAX + 1)
 			return false;
 	return true;
+}
+
+static struct steady_clock decode(const uint8_t *in)
+{
+	return (struct steady_clock) { writer_incarnation(load_u32(in)), load_u64(in + 4),
+				       load_u64(in + 12), load_u64(in + 20) };
 }
 
 bool clocks_merge(struct clocks *c, uint8_t from, const uint8_t *in, uint32_t bytes,
@@ -308,9 +343,7 @@ bool clocks_merge(struct clocks *c, uint8_t from, const uint8_t *in, uint32_t by
 	c->reported_clock[from].generation = 0;
 	for (uint32_t at = CLOCKS_HEAD_BYTES; at < bytes; at += CLOCKS_ONE_BYTES) {
 		uint8_t node = writer_node(load_u32(in + at));
-		struct steady_clock s = { writer_incarnation(load_u32(in + at)),
-					  load_u64(in + at + 4), load_u64(in + at + 12),
-					  load_u64(in + at + 20) };
+		struct steady_clock s = decode(in + at);
 
 		learn(c, node, &s);
 		if (node == from && s.generation > c->reported_clock[from].generation)
@@ -320,4 +353,16 @@ bool clocks_merge(struct clocks *c, uint8_t from, const uint8_t *in, uint32_t by
 	c->reported_ns[from] = now_ns;
 	c->wall_offset_ms[from] = (int64_t)load_u64(in) - (int64_t)(now_ns / NSEC_PER_MSEC) - 1;
 	return true;
+}
+
+void clocks_merge_later(struct clocks *c, const uint8_t *in, uint32_t bytes, uint64_t later_ms,
+			uint64_t now_ns)
+{
+	advance(c, now_ns);
+	for (uint32_t at = CLOCKS_HEAD_BYTES; at < bytes; at += CLOCKS_ONE_BYTES) {
+		struct steady_clock s = decode(in + at);
+
+		s.ns = min_u64(s.ns + later_ms * NSEC_PER_MSEC, DEADLINE_MS_MAX * NSEC_PER_MSEC);
+		learn(c, writer_node(load_u32(in + at)), &s);
+	}
 }

@@ -8,7 +8,8 @@
  *
  * A TTL is measured on a steady clock of the node that set it. Every node keeps a lower bound of
  * every such clock: the last reading received, advanced at the slowest rate that drift allows.
- * Message delay, message loss and downtime can therefore only postpone an expiry.
+ * Message delay and message loss can therefore only postpone an expiry. outage.h adds the time in
+ * which no node ran.
  *
  * A restarted node resumes its clock from the bound that it knows, under a new generation number.
  * The new clock is a lower bound of the generation it resumed and of all that this one resumed,
@@ -102,9 +103,20 @@ uint64_t clocks_wall_ms(const struct clocks *c, uint8_t nodes, uint64_t own_ms, 
 uint64_t clocks_agreed_ms(const struct clocks *c, uint8_t nodes, uint64_t own_ms,
 			  uint64_t within_ns, uint64_t now_ns);
 
+/* Like clocks_wall_ms, but return the earliest time that a majority has not passed. */
+uint64_t clocks_wall_ceiling_ms(const struct clocks *c, uint8_t nodes, uint64_t own_ms,
+				uint64_t within_ns, uint64_t now_ns);
+
+/* Return the bitmap of this node and those that have reported within the last within_ns. */
+uint8_t clocks_reporting(const struct clocks *c, uint64_t within_ns, uint64_t now_ns);
+
 /* clocks_pack() returns the encoded size. clocks_merge() returns false for malformed input. */
 uint16_t clocks_pack(struct clocks *c, uint64_t wall_ms, uint64_t now_ns, uint8_t *out);
 bool clocks_merge(struct clocks *c, uint8_t from, const uint8_t *in, uint32_t bytes,
 		  uint64_t now_ns);
+
+/* Merge well-formed clocks as they read later_ms after they were packed. */
+void clocks_merge_later(struct clocks *c, const uint8_t *in, uint32_t bytes, uint64_t later_ms,
+			uint64_t now_ns);
 
 #endif

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Expiry logic shared by both engines: the wall-clock quorum and clock gossip. */
+/* Expiry logic shared by both engines: the wall-clock quorum, clock gossip and outages. */
 #include "replication/core/expiry/lease_record.h"
 #include "replication/core/replica_common.h"
 #include "replication/core/time_units.h"
@@ -7,7 +7,16 @@
 #define WALL_ROUNDED_MS 2   /* maximum rounding lag of own_wall_ms() */
 #define WALL_AGREES_MS	100 /* a clock further ahead of the majority is considered wrong */
 #define REPORT_NS	(3 * NSEC_PER_MSEC) /* a held clock is reported this soon after a new TTL */
-#define CLOCKS_MAY_STOP 1u		    /* in ts.writer of WIRE_CLOCKS */
+
+/* Flags in ts.writer of WIRE_CLOCKS. */
+#define CLOCKS_MAY_STOP 1u
+#define CLOCKS_PENDING	2u /* the sender has yet to count the outage before its start */
+#define CLOCKS_DATED	4u /* the sender has committed nothing since the date in `id` */
+
+/* In HELLO intervals. */
+#define LAG_HELLOS     (CALM_HELLOS + 1) /* above the normal lag of a held clock */
+#define CONTACT_HELLOS (2 * LAG_HELLOS)
+#define RECORDS_HELLOS 10u /* a restarted node waits this long for a silent node's record */
 
 /* Return the nodes that report wall clocks. Witnesses do so only with the Raft engine. */
 static uint8_t present(const struct replica *r)
@@ -52,18 +61,124 @@ void deadlines_update_writers(struct replica *r, uint64_t now_ns)
 			   now_ns);
 }
 
-/* Peers have advanced their bounds of the former clock, which may have stopped meanwhile. */
-void deadlines_on_elected(struct replica *r)
+/* Peers may advance their bounds of the former clock, although it could stop meanwhile. */
+void deadlines_retire_clock(struct replica *r)
 {
 	if (r->config.confirm_reads)
 		r->clocks.generation = 0;
 }
 
+static void report_by(struct replica *r, uint64_t at_ns)
+{
+	for (uint8_t n = 0; n < r->config.node_count; n++)
+		r->peers[n].hello_ns = min_u64(r->peers[n].hello_ns, at_ns);
+}
+
+/* ---- outages --------------------------------------------------------------------------------- */
+
+static bool is_majority(const struct replica *r, uint8_t nodes)
+{
+	return 2 * __builtin_popcount(nodes & present(r)) > __builtin_popcount(present(r));
+}
+
+/* Return true if this node may be committing TTLs. */
+static bool has_contact(const struct replica *r, uint64_t now_ns)
+{
+	uint8_t heard = clocks_reporting(&r->clocks, CONTACT_HELLOS * r->config.hello_ns, now_ns);
+
+	return !r->view.read_only &&
+	       is_majority(r, heard & (r->outage.counted | replica_bit(r->config.node)));
+}
+
+static void refresh_record(struct replica *r, uint64_t now_ns)
+{
+	uint64_t ceiling_ms = clocks_wall_ceiling_ms(&r->clocks, present(r) | r->view.homes,
+						     own_wall_ms(r, now_ns), r->silent_ns, now_ns);
+
+	deadlines_update_writers(r, now_ns);
+	outage_refresh(&r->outage, &r->clocks, ceiling_ms,
+		       LAG_HELLOS * r->config.hello_ns / NSEC_PER_MSEC + WALL_ROUNDED_MS, now_ns);
+}
+
+/*
+ * A majority would suffice, but one wrong wall clock in it would hide the outage. The members alone
+ * may not even be a majority of the clocks.
+ */
+static bool has_all_records(struct replica *r, uint64_t now_ns)
+{
+	uint8_t heard = clocks_reporting(&r->clocks, r->silent_ns, now_ns);
+	struct outage *o = &r->outage;
+
+	if (o->is_refuted && is_majority(r, heard))
+		return true;
+	if (r->view.epoch == 0 || !r->linked)
+		return false;
+	if (o->wait_end_ns == 0)
+		o->wait_end_ns = now_ns + RECORDS_HELLOS * r->config.hello_ns;
+	return ((present(r) | r->view.homes) & ~heard) == 0 || now_ns >= o->wait_end_ns;
+}
+
+void deadlines_count_outage(struct replica *r, uint64_t now_ns)
+{
+	if (!r->outage.is_pending || !r->limits.has_wall || !has_all_records(r, now_ns))
+		return;
+	deadlines_update_writers(r, now_ns);
+	outage_count(&r->outage, &r->clocks, wall_ms(r, present(r) | r->view.homes, now_ns),
+		     now_ns);
+	refresh_record(r, now_ns);
+	report_by(r, now_ns);
+}
+
+static void check_contact(struct replica *r, uint64_t now_ns)
+{
+	bool had_contact = r->outage.has_contact;
+
+	r->outage.has_contact = !r->outage.is_pending && has_contact(r, now_ns);
+	if (had_contact && !r->outage.has_contact)
+		deadlines_retire_clock(r);
+}
+
+/* Return true if a restarted node has found no clocks in its log, and knows of no running node. */
+static bool is_blank(const struct replica *r)
+{
+	const struct outage *o = &r->outage;
+
+	return o->is_pending && !o->is_refuted && o->record[r->config.node].bytes == 0;
+}
+
+uint16_t deadlines_record(struct replica *r, uint64_t now_ns, uint8_t *out)
+{
+	const struct outage_record *own = &r->outage.record[r->config.node];
+
+	check_contact(r, now_ns);
+	if (r->outage.has_contact)
+		refresh_record(r, now_ns);
+	if (own->bytes != 0) {
+		memcpy(out, own->data, own->bytes);
+		return own->bytes;
+	}
+	deadlines_update_writers(r, now_ns);
+	/* An undated record would refute the outage after another restart. */
+	return is_blank(r) ? CLOCKS_HEAD_BYTES : clocks_pack(&r->clocks, 0, now_ns, out);
+}
+
+bool deadlines_recover(struct replica *r, const uint8_t *in, uint16_t bytes)
+{
+	if (!clocks_merge(&r->clocks, r->config.node, in, bytes, 0))
+		return false;
+	outage_store(&r->outage, r->config.node, in, bytes, load_u64(in));
+	r->outage.is_refuted = load_u64(in) == 0;
+	r->outage.news = r->clocks.revision;
+	return true;
+}
+
+/* ---- TTLs and dates -------------------------------------------------------------------------- */
+
 struct deadline deadlines_begin(struct replica *r, uint64_t ms, uint64_t now_ns)
 {
 	/* Peers do not count this TTL down until they have a later reading of a held clock. */
-	for (uint8_t n = 0; r->config.confirm_reads && n < r->config.node_count; n++)
-		r->peers[n].hello_ns = min_u64(r->peers[n].hello_ns, now_ns + REPORT_NS);
+	if (r->config.confirm_reads)
+		report_by(r, now_ns + REPORT_NS);
 	deadlines_update_writers(r, now_ns);
 	return clocks_begin(&r->clocks, ms, now_ns);
 }
@@ -115,6 +230,8 @@ int64_t deadlines_ttl_ms(struct replica *r, struct value v, uint64_t now_ns)
 
 bool deadlines_may_begin(const struct replica *r)
 {
+	if (r->outage.is_pending)
+		return false;
 	return r->clocks.generation != 0 || wall_ms(r, present(r), r->now_ns) != 0;
 }
 
@@ -125,25 +242,63 @@ enum status deadlines_refusal(const struct replica *r, const struct wire_message
 	return edit_is_relative(&edit) && !deadlines_may_begin(r) ? STATUS_BUSY : STATUS_OK;
 }
 
+/* ---- gossip ---------------------------------------------------------------------------------- */
+
+/* Without contact to a majority, a node reports its dated record instead of its current clocks. */
+static struct wire_message make_report(struct replica *r)
+{
+	const struct outage *o = &r->outage;
+	const struct outage_record *own = &o->record[r->config.node];
+	struct wire_message m = { .type = WIRE_CLOCKS, .value = r->packed_clocks };
+
+	check_contact(r, r->now_ns);
+	deadlines_update_writers(r, r->now_ns);
+	m.ts.version = replica_mark(r, r->now_ns);
+	m.ts.writer = (r->config.confirm_reads ? CLOCKS_MAY_STOP : 0) |
+		      (o->is_pending ? CLOCKS_PENDING : 0) | (is_blank(r) ? CLOCKS_DATED : 0);
+	if (o->has_contact || own->bytes == 0) {
+		m.value_bytes = clocks_pack(&r->clocks, own_wall_ms(r, r->now_ns), r->now_ns,
+					    r->packed_clocks);
+		return m;
+	}
+	m.ts.writer |= CLOCKS_DATED;
+	m.id = load_u64(own->data);
+	m.value_bytes = own->bytes;
+	memcpy(r->packed_clocks, own->data, own->bytes);
+	store_u64(r->packed_clocks, own_wall_ms(r, r->now_ns));
+	return m;
+}
+
 void deadlines_send_clocks(struct replica *r, uint8_t to, struct actions *a)
 {
-	uint16_t bytes;
-
 	to &= replica_introduced(r);
 	if (to == 0 || !r->limits.has_wall)
 		return;
-	deadlines_update_writers(r, r->now_ns);
-	bytes = clocks_pack(&r->clocks, own_wall_ms(r, r->now_ns), r->now_ns, r->packed_clocks);
+	struct wire_message m = make_report(r);
+
 	for (; to != 0 && actions_room(a); to &= to - 1) {
 		uint8_t node = (uint8_t)__builtin_ctz(to);
-		struct wire_message *m = replica_send(r, a, replica_bit(node), WIRE_CLOCKS);
 
-		m->ts.version = replica_mark(r, r->now_ns);
-		m->ts.writer = r->config.confirm_reads ? CLOCKS_MAY_STOP : 0;
-		m->id = r->marks[node].received;
-		m->value = r->packed_clocks;
-		m->value_bytes = bytes;
+		if (!(m.ts.writer & CLOCKS_DATED))
+			m.id = r->marks[node].received;
+		*replica_send(r, a, replica_bit(node), WIRE_CLOCKS) = m;
 	}
+}
+
+static void note_outage(struct replica *r, uint8_t from, const struct wire_message *m)
+{
+	struct outage *o = &r->outage;
+
+	o->counted &= (uint8_t)~replica_bit(from);
+	if (!(m->ts.writer & CLOCKS_PENDING))
+		o->counted |= replica_bit(from);
+	if (!o->is_pending)
+		return;
+	if (m->ts.writer & CLOCKS_DATED)
+		outage_store(o, from, m->value, m->value_bytes, m->id);
+	else
+		o->is_refuted = true;
+	deadlines_count_outage(r, r->now_ns);
 }
 
 void deadlines_on_clocks(struct replica *r, const struct event *ev)
@@ -155,11 +310,14 @@ void deadlines_on_clocks(struct replica *r, const struct event *ev)
 		r->counters.stale_incarnation++;
 		return;
 	}
-	mark_history_add(&r->marks[h->from], (struct mark_echo) { m->ts.version, m->id });
+	if (!(m->ts.writer & CLOCKS_DATED))
+		mark_history_add(&r->marks[h->from], (struct mark_echo) { m->ts.version, m->id });
 	r->clocks.unstoppable &= (uint8_t)~replica_bit(h->from);
 	if (!(m->ts.writer & CLOCKS_MAY_STOP))
 		r->clocks.unstoppable |= replica_bit(h->from);
 	deadlines_update_writers(r, r->now_ns);
-	if (!clocks_merge(&r->clocks, h->from, m->value, m->value_bytes, r->now_ns))
+	if (clocks_merge(&r->clocks, h->from, m->value, m->value_bytes, r->now_ns))
+		note_outage(r, h->from, m);
+	else
 		r->counters.bad_request++;
 }

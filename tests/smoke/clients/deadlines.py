@@ -20,6 +20,7 @@ from harness.lab import ENGINE, Lab, expect, main, note, spent_ns, until
 HOUR_MS = 3600000
 LARGE = "x" * 100000
 LEASE_SECS = 3  # of the example
+LATE_SECS = 1  # the part of an outage that may not count
 EDIT, CHANGE_PUT, EXPIRY_IN = 8, 1, 2
 KEYS, RATE, SECS = 1000000, 10000, 60
 
@@ -90,12 +91,14 @@ def lock(lab):
 
 def all_die(lab):
     lab.ctl("kv", "put", "timed-hour", "-", "--ttl", "1h", data=LARGE, code=0)
-    lab.ctl("kv", "put", "timed", "x", "--ttl", "2s", code=0)
+    lab.ctl("kv", "put", "timed", "x", "--ttl", "1s", code=0)
+    due = time.monotonic() + 1 + LATE_SECS
     lab.ctl("lab", "kill", "all", code=0)
+    until(lambda: time.monotonic() > due, 10, "the TTL passes during the outage")
     lab.ctl("lab", "start", code=0)
+    lab.ctl("kv", "get", "timed", "--timeout", "60s", code=3)
     lab.serving()
     has_an_hour(lab, "timed-hour")
-    await_gone(lab, "timed")
 
 
 def backup(lab):

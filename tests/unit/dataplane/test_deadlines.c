@@ -18,6 +18,7 @@
 
 #define MS	 1000000ull
 #define TODAY_MS 1800000000000ull
+#define YEAR_MS	 (365 * 86400000ull)
 #define LARGE	 5000u
 
 static struct client_core *core;
@@ -469,19 +470,158 @@ static void no_more_time_than_given(void **state)
 	end();
 }
 
-/* The time goes on where the log has it last, also when that has gone round meanwhile. */
+/* Without a date, the time goes on where the log has it last. */
 static void all_lose_their_power(void **state)
 {
 	begin(state);
+	memset(wall_at_0_ms, 0, sizeof(wall_at_0_ms));
 	assert_int_equal(put_for("k", EDIT_IN, 100000), STATUS_OK);
 	rig_turn(100 * MS);
 	for (uint32_t i = 0; i < 3000; i++) {
 		rig.now_ns += 5 * MS;
 		rig_turn(RIG_TURN_NS);
 	}
+	for (uint8_t n = 0; n < RIG_NODES; n++)
+		wall_at_0_ms[n] = TODAY_MS;
 	power_cut(3600000 * MS);
 	expect("k", "7", 1, 84000, 90100);
 	assert_true(rig.node[0].sb.features & FEATURE_EDITS);
+	end();
+}
+
+static void an_outage_counts(void **state)
+{
+	begin(state);
+	assert_int_equal(put_for("short", EDIT_IN, 3599000), STATUS_OK);
+	assert_int_equal(put_for("long", EDIT_IN, 7300000), STATUS_OK);
+	power_cut(3600000 * MS);
+	assert_int_equal(get("short"), STATUS_NOT_FOUND);
+	expect("long", "7", 1, 3699800, 3699950);
+	power_cut(3600000 * MS);
+	expect("long", "7", 1, 99600, 99850);
+	end();
+}
+
+static void one_wrong_clock_changes_no_outage(void **state)
+{
+	static const uint64_t wrong_ms[] = { 0, TODAY_MS - YEAR_MS, TODAY_MS + YEAR_MS };
+
+	for (uint32_t i = 0; i < 2 * ARRAY_LEN(wrong_ms); i++) {
+		begin(state);
+		wall_at_0_ms[0] = i % 2 ? wrong_ms[i / 2] : TODAY_MS;
+		rig_turn(10 * MS);
+		assert_int_equal(put_for("k", EDIT_IN, 100000), STATUS_OK);
+		wall_at_0_ms[0] = i % 2 ? TODAY_MS : wrong_ms[i / 2];
+		power_cut(60000 * MS);
+		expect("k", "7", 1, 39800, 39950);
+		end();
+	}
+}
+
+static void step_walls(uint64_t ms)
+{
+	for (uint8_t n = 0; n < RIG_NODES; n++)
+		wall_at_0_ms[n] += ms;
+}
+
+static void a_step_before_an_outage_does_not_count(void **state)
+{
+	begin(state);
+	assert_int_equal(put_for("k", EDIT_IN, 100000), STATUS_OK);
+	rig_turn(10 * MS);
+	step_walls(YEAR_MS);
+	rig_turn(10 * MS);
+	power_cut(60000 * MS);
+	expect("k", "7", 1, 39700, 39950);
+	end();
+}
+
+static void an_absurd_outage_does_not_count(void **state)
+{
+	begin(state);
+	assert_int_equal(put_for("k", EDIT_IN, 100000), STATUS_OK);
+	step_walls(100 * YEAR_MS);
+	power_cut(0);
+	expect("k", "7", 1, 99700, 100000);
+	end();
+}
+
+/* Some boards start at the build date of their system. */
+static void an_unset_clock_dates_no_outage(void **state)
+{
+	begin(state);
+	step_walls(-5 * YEAR_MS);
+	rig_turn(10 * MS);
+	assert_int_equal(put_for("k", EDIT_IN, 100000), STATUS_OK);
+	step_walls(5 * YEAR_MS);
+	power_cut(0);
+	expect("k", "7", 1, 99700, 100000);
+	end();
+}
+
+/* Node 0 holds the clock of node 1, and keeps running without a majority. */
+static void an_outage_of_a_majority_counts(void **state)
+{
+	struct view v = { .epoch = 2, .members = 7, .recovered = 7, .since = { 1, 2, 2 } };
+
+	begin(state);
+	replica_at(1)->config.confirm_reads = true;
+	server = 1;
+	assert_int_equal(put_for("k", EDIT_IN, 100000), STATUS_OK);
+	rig_turn(10 * MS);
+	rig_stop(1);
+	rig_stop(2);
+	rig_turn(1000 * MS);
+	rig_start(1);
+	rig_start(2);
+	for (uint8_t n = 0; n < RIG_NODES; n++)
+		v.incarnation[n] = rig.node[n].sb.incarnation;
+	rig_install(&v);
+	rig_turn(100 * MS);
+	expect("k", "7", 1, 98800, 98950);
+	end();
+}
+
+/* Two nodes could serve while they still wait for the record of the third. */
+static void no_read_precedes_the_count(void **state)
+{
+	struct view v = { .epoch = 2, .members = 7, .recovered = 7, .since = { 2, 2, 2 } };
+
+	begin(state);
+	assert_int_equal(put_for("k", EDIT_IN, 1000), STATUS_OK);
+	for (uint8_t n = 0; n < RIG_NODES; n++)
+		rig_stop(n);
+	rig.now_ns += 2000 * MS;
+	for (uint8_t n = 0; n < RIG_NODES; n++) {
+		rig.node[n].config.hello_ns = 50 * MS;
+		rig_start(n);
+		v.incarnation[n] = rig.node[n].sb.incarnation;
+	}
+	rig_install(&v);
+	rig_stop(2);
+	rig_turn(100 * MS);
+	assert_int_equal(get("k"), STATUS_NOT_SERVING);
+	rig_turn(500 * MS);
+	assert_int_equal(get("k"), STATUS_NOT_FOUND);
+	end();
+}
+
+/* The clocks step while one node is down, which must not take that for an outage of the cluster. */
+static void a_restart_of_one_node_is_no_outage(void **state)
+{
+	struct view v = { .epoch = 2, .members = 3, .shadows = 4, .since = { 1, 1, 2 } };
+
+	begin(state);
+	assert_int_equal(put_for("k", EDIT_IN, 100000), STATUS_OK);
+	rig_turn(10 * MS);
+	rig_stop(2);
+	step_walls(YEAR_MS);
+	rig_start(2);
+	for (uint8_t n = 0; n < RIG_NODES; n++)
+		v.incarnation[n] = rig.node[n].sb.incarnation;
+	rig_install(&v);
+	rig_turn(100 * MS);
+	expect("k", "7", 1, 99700, 100000);
 	end();
 }
 
@@ -505,6 +645,7 @@ static void stop_cleanly(void)
 static void clean_restarts_keep_elapsed_time(void **state)
 {
 	begin(state);
+	memset(wall_at_0_ms, 0, sizeof(wall_at_0_ms));
 	assert_int_equal(put_for("k", EDIT_IN, 10000), STATUS_OK);
 	for (uint32_t i = 0; i < 3; i++) {
 		serve_for(300);
@@ -690,6 +831,14 @@ int main(void)
 		BOTH(a_lock),
 		BOTH(wall_clocks_jump),
 		BOTH(all_lose_their_power),
+		BOTH(an_outage_counts),
+		BOTH(one_wrong_clock_changes_no_outage),
+		BOTH(a_step_before_an_outage_does_not_count),
+		BOTH(an_absurd_outage_does_not_count),
+		cmocka_unit_test(a_restart_of_one_node_is_no_outage),
+		BOTH(an_unset_clock_dates_no_outage),
+		cmocka_unit_test(an_outage_of_a_majority_counts),
+		cmocka_unit_test_prestate(no_read_precedes_the_count, &raft),
 		BOTH(clean_restarts_keep_elapsed_time),
 		BOTH(a_ttl_runs_out_in_a_crash_loop),
 		BOTH(a_new_log_keeps_elapsed_time),
