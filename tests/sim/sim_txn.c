@@ -132,7 +132,8 @@ void sim_txn_reset(struct sim *s)
 		config.ops_max = (uint32_t)RNG_PICK(&t->rng, 3, SIM_TXN_OPS - TXN_LOAD_SLOTS);
 		config.ops_max += sim_flood_ops(s, i);
 		config.split_bytes = (uint32_t)RNG_PICK(&t->rng, 0, 0, 100);
-		config.list_items = s->plan.upgrade == 0 && (s->seed / 4 + i) % 3 == 0;
+		config.list_items = s->plan.upgrade == 0 && (s->seed / 4 + i) % 3 == 0 &&
+				    s->client[i].core->config.release == RELEASE_CURRENT;
 		config.sequenced =
 			options.mostly_code || (options.code && rng_chance(&t->rng, 850000));
 		s->client[i].core->locked_reads.consults = (s->seed + i) % 4 != 0;
