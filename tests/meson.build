@@ -309,8 +309,6 @@ unit_tests = [
   {'name': 'kv_pipe', 'deps': [kv_text_dep, backup_dep],
     'sources': files('../mgmt/kv/kv_pipe.c', '../mgmt/kv/kv_scan.c',
       '../mgmt/kv/kv_signal.c', '../mgmt/backup/restore/existing_keys.c')},
-  {'name': 'upgrade_memory', 'deps': [cli_dep, storage_dep],
-    'sources': files('../mgmt/cairnctl/provision/upgrade_memory.c')},
   {'name': 'upgrade_report',
     'deps': [cli_dep, redis_import_dep, declare_dependency(link_args: '-Wl,--wrap=hosts_run')],
     'sources': files('../mgmt/cairnctl/provision/upgrade_checks.c',

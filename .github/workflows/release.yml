@@ -209,7 +209,6 @@ jobs:
           sed -i "s|repository: cairn$|repository: ${image%:*}|" mgmt/container/chart/values.yaml
           helm package mgmt/container/chart --destination release
       - name: Build the manual
-        if: hashFiles('mgmt/packaging/site/mkdocs.yml')  # absent in a rebuild of 0.6.0
         run: CAIRN_SOURCE_URL=$GITHUB_SERVER_URL/$GITHUB_REPOSITORY/blob/$RELEASE ./quickstart docs
       - name: Sign the release and create the repositories
         run: |

@@ -54,23 +54,6 @@ int __wrap_xsk_socket__create(struct xsk_socket **xsk, const char *interface, ui
 	return 0;
 }
 
-/* If a release before 0.6.0 was killed, it has left libxdp's default program on the interface. */
-static void remove_default_program(const char *interface)
-{
-	struct xdp_multiprog *all = xdp_multiprog__get_from_ifindex((int)if_nametoindex(interface));
-
-	if (!all || libxdp_get_error(all))
-		return;
-	const struct xdp_program *only = xdp_multiprog__program_count(all) == 1
-						 ? xdp_multiprog__next_prog(NULL, all)
-						 : xdp_multiprog__main_prog(all);
-
-	if (only && !libxdp_get_error(only) && xdp_program__name(only) &&
-	    strcmp(xdp_program__name(only), "xsk_def_prog") == 0)
-		(void)xdp_multiprog__detach(all);
-	xdp_multiprog__close(all);
-}
-
 static bool strips_tags(int at, const char *interface)
 {
 	struct ethtool_value flags = { .cmd = ETHTOOL_GFLAGS };
@@ -98,10 +81,6 @@ static int attach(struct port *port, int at, struct netdev_error *error)
 	r = r < 0 ? netdev_fail(error, -EIO, "cannot create the XDP socket map for %s: %s",
 				interface, strerror(-r))
 		  : xdp_filter_attach(&filter, interface, port->xdp.refusal, error);
-	if (r == -EBUSY) {
-		remove_default_program(interface);
-		r = xdp_filter_attach(&filter, interface, port->xdp.refusal, error);
-	}
 	if (filter.sockets >= 0)
 		close(filter.sockets);
 	return r;

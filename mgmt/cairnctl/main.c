@@ -359,8 +359,7 @@ static const struct ctl_command commands[] = {
 	 "A new node needs this file before its first start.",
 	 options_key_file, keys_export, 0, 0, CTL_CHANGES},
 	{"keys install", "FILE|-", "Validate a key file and make it the cluster's key file",
-	 "Use it after editing a copy of the file, or for a node that is cut off or runs\n"
-	 "0.2.0:\n"
+	 "Use it after editing a copy of the file, or for a node that is cut off:\n"
 	 "  cairnctl keys export | cairnctl --host HOST keys install -\n"
 	 "Exits with 5 if FILE could undo a change or would cut off a node. --force\n"
 	 "overrides both checks.",

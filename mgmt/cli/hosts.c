@@ -182,7 +182,8 @@ static int finish_step(struct hosts_step *call, const char *step, struct process
 		return CTL_EXIT_OK;
 	return output_fail(CTL_EXIT_UNREACHABLE, ERROR_HOST_UNSUITABLE,
 			   code == CTL_EXIT_USAGE
-				   ? "check the host's name, and that it has Cairn 0.3.0 or later"
+				   ? "check the host's name, and that it has Cairn " FLOOR_VERSION
+				     " or later"
 				   : "correct the cause shown above, then run the command again",
 			   "%s: the step '%s' did not complete", name, step);
 }

@@ -23,14 +23,13 @@ static struct running find_running(const json_t *answers)
 
 	for (uint64_t node = 0; node < NODES_MAX; node++) {
 		const json_t *member = members_at(ask_best(answers), node);
-		const json_t *voter = json_object_get(member, "voter"); /* since 0.6.0 */
 
 		/* A node that has just stopped still counts as heard. */
 		if (!json_is_true(json_object_get(member, "heard")) ||
 		    json_is_true(json_object_get(member, "exited")) || members_is_down(member) ||
 		    members_is_down(members_own_status(answers, node)))
 			continue;
-		if (voter ? json_is_true(voter) : !members_state_is(member, CTL_NODE_LEARNER))
+		if (json_is_true(json_object_get(member, "voter")))
 			r.voters |= 1u << node;
 		if (strcmp(ask_text(member, "role", ""), "member") == 0)
 			r.members |= 1u << node;

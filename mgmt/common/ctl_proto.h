@@ -187,13 +187,13 @@
  *              "nodes", "quorum": bool, "epoch", "revision": "N", "term", "leader": node or null,
  *              "leader_name", "voters", "voters_heard", "members", "members_wanted", "copies_min",
  *              "unsafe_recoveries", "changing": bool, "lease_ms", "commit": "N",
- *              "version": "0.4.0", "version_logged": "0.4.0", "version_held_by": [node]}
+ *              "version": "0.8.0", "version_logged": "0.8.0", "version_held_by": [node]}
  * "members"    every node of the cluster, as this one knows it:
  *              [{"node", "name", "address", "role": "member"|"shadow"|"witness"|"out", "state",
  *              "heard": bool, "heard_ms", "rtt_us", "disk_us", "holddown_ms", "slow", "joined",
  *              "epoch", "lag", "incarnation": "N", "evictions", "drained", "leader": bool,
  *              "replaces", "keys", "space", "uptime_ms", "version", "load", "pending": bool,
- *              "changing": bool, "leaving": bool, "release": "0.4.0", "version_logged": "0.4.0",
+ *              "changing": bool, "leaving": bool, "release": "0.8.0", "version_logged": "0.8.0",
  *              "voter": bool, "exited": bool}]
  *              exited: it has announced its end, although it may still count as heard;
  *              changing: like the cluster's, but ignores postponed changes of other nodes;

@@ -19,7 +19,6 @@
 #define PACKETS_MAX 256u  /* per call */
 #define PROBE_MS    100u
 #define PROBES_MAX  12u /* of one check, for all its addresses */
-#define OLD_LABEL   "cairn:service"
 
 static uint32_t ip_of(const void *address)
 {
@@ -51,7 +50,6 @@ static void consider(struct service_link *link, const struct ifaddrs *a)
 
 	if (own == link->ip && hosts == 0 && host_routes_is_service(own)) {
 		link->is_assigned = true;
-		link->has_old_label = strcmp(a->ifa_name, OLD_LABEL) == 0;
 		return;
 	}
 	if ((own | hosts) != (link->ip | hosts))

@@ -26,10 +26,9 @@ struct service_link {
 	char name[IFNAMSIZ];
 	uint8_t mac[6];
 	bool has_carrier;
-	bool is_assigned;   /* the kernel has ip as a service address */
-	bool has_old_label; /* it was assigned by release 0.6.0 */
-	bool is_reserved;   /* ip is the host's own, or the first or last of its subnet */
-	bool is_known;	    /* false if the interfaces could not be listed */
+	bool is_assigned; /* the kernel has ip as a service address */
+	bool is_reserved; /* ip is the host's own, or the first or last of its subnet */
+	bool is_known;	  /* false if the interfaces could not be listed */
 };
 
 struct service_link_news {

@@ -35,8 +35,8 @@ int key_file_save_credential(const char *path, const struct credential *c, mode_
 struct key_ballots {
 	uint64_t promised, accepted;   /* see mgmt/credentials/key_sync.h */
 	uint64_t cluster, incarnation; /* of the process that saved it */
-	uint64_t ignored; /* fingerprint of the configured file that the node last ignored, or 0 */
-	uint64_t forgotten; /* FORGOTTEN_* bits; releases before 0.7.0 neither read nor write it */
+	uint64_t ignored;	       /* unused; it keeps its place in the stored line */
+	uint64_t forgotten;	       /* FORGOTTEN_* bits; a stored line may end before it */
 };
 
 /* The registers that have not relearned their state since the disk was found to be stale. */

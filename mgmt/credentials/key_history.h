@@ -2,7 +2,7 @@
 /*
  * Decides whether a key file may replace another. cairnctl records each revision that it writes in
  * the file's history. A copy that has missed a revision does not name it, whatever its serial, and
- * so cannot undo it. Revisions from an editor or from 0.2.0 are ordered by serial only.
+ * so cannot undo it. Revisions that record no history are ordered by serial only.
  */
 #ifndef CAIRN_MGMT_CREDENTIALS_KEY_HISTORY_H
 #define CAIRN_MGMT_CREDENTIALS_KEY_HISTORY_H

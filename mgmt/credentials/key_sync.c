@@ -62,7 +62,7 @@ static void set_keys(struct key_sync *s, const struct keyring *keys)
 	s->changed = true;
 }
 
-/* Accepts this node's proposal. A file from 0.2.0 must not erase the cluster's history. */
+/* Accepts this node's proposal. A file without a history must not erase the cluster's history. */
 static void accept_file(struct key_sync *s, uint64_t ballot, const struct keyring *file)
 {
 	struct keyring *next = &s->scratch;
@@ -91,10 +91,7 @@ static void restart_from(struct key_sync *s, const struct keyring *file)
 bool key_sync_resume(struct keyring *keys, struct key_ballots *stored, const struct keyring *file,
 		     uint64_t cluster, uint32_t incarnation)
 {
-	/* Release 0.2.0 advances the incarnation without storing it here. */
-	bool downgraded = stored->cluster == cluster && stored->incarnation < incarnation;
 	bool had_accepted = stored->accepted != 0;
-	struct keyring next;
 
 	/* Formatting and unsafe recovery start a new cluster from the surviving revisions. */
 	if (incarnation == 0 || stored->cluster != cluster)
@@ -105,14 +102,7 @@ bool key_sync_resume(struct keyring *keys, struct key_ballots *stored, const str
 		stored->accepted = 0;
 		return had_accepted;
 	}
-	if (!downgraded || file->fingerprint == stored->ignored || key_history_is_recorded(file) ||
-	    key_history_compare(file, keys, false) != KEY_DIVERGED)
-		return false;
-	next = *file;
-	key_history_supersede(&next, keys);
-	*keys = next;
-	explicit_bzero(&next, sizeof(next));
-	return true;
+	return false;
 }
 
 void key_sync_begin(struct key_sync *s, const struct key_cluster *cluster, uint64_t now_ns)

@@ -12,7 +12,7 @@ enum {
 	MESSAGE_UNSAVED = 1, /* the sender's state is not durable, so it is no vote */
 	MESSAGE_ASK = 2,     /* respond immediately */
 	MESSAGE_CHUNK = 4,   /* `data` is the text at `offset`; otherwise it is the owner's note */
-	/* See paxos.has_forgotten. Release 0.6.0 ignores it, so MESSAGE_UNSAVED is set too. */
+	/* See paxos.has_forgotten. MESSAGE_UNSAVED is set too. */
 	MESSAGE_FORGOTTEN = 8,
 	MESSAGE_FENCED = 16, /* the receiver is in paxos.fenced */
 };

@@ -63,7 +63,6 @@ struct node_keys {
 	struct snapshot seen;
 	struct key_watch watch; /* of the file in [cluster] keys */
 	uint64_t known_stamp;	/* of that file when the cluster was last known to include it */
-	uint64_t ignored;	/* see struct key_ballots */
 	uint64_t cluster_id;
 	struct key_board board;
 	struct key_exchange exchange;
@@ -159,7 +158,6 @@ static int save_state(const struct node *node, struct problem *p)
 				       .accepted = k->seen.own.accepted,
 				       .cluster = k->cluster_id,
 				       .incarnation = node->incarnation,
-				       .ignored = k->ignored,
 				       .forgotten = k->seen.forgotten };
 
 	return key_file_save_state(k->state_path, &k->seen.keys, ballots, p);
@@ -198,7 +196,6 @@ static int load(struct node *node, struct problem *p)
 	explicit_bzero(&stored, sizeof(stored));
 	(void)take_snapshot(k);
 	k->cluster_id = sb->cluster;
-	k->ignored = ballots.ignored;
 	k->seen.forgotten = ballots.forgotten;
 	if (replaced)
 		log_event(LOG_LEVEL_WARNING, "keys_replaced", "serial=%u", k->sync.keys.serial);
@@ -549,10 +546,6 @@ void node_keys_watch(struct node *node)
 	}
 	pthread_mutex_lock(&k->mutex);
 	step(node, k->reading.failing ? NULL : &k->watch.keys);
-	if (k->status.file_state == KEY_FILE_DIVERGED && k->ignored != k->status.file.fingerprint) {
-		k->ignored = k->status.file.fingerprint;
-		k->sync.paxos.unsaved = true;
-	}
 	if (k->seen.forgotten != forgotten_registers(k)) {
 		k->seen.forgotten = forgotten_registers(k);
 		k->sync.paxos.unsaved = true;

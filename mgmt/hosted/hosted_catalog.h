@@ -34,8 +34,7 @@ enum hosted_phase { HOSTED_CREATING = 1, HOSTED_READY = 2, HOSTED_DELETING = 3 }
 
 enum hosted_pops { HOSTED_POPS_AT_LEAST_ONCE = 0, HOSTED_POPS_HELD = 1 };
 
-/* This structure is the stored format, little-endian. Release 0.3.0 ignores and preserves the
- * fields after `pops`. */
+/* This structure is the stored format, little-endian. */
 struct hosted_definition {
 	uint64_t reserved_bytes, reserved_keys; /* on every node; see hosted_set_memory */
 	char name[HOSTED_NAME_BYTES];

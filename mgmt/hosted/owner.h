@@ -35,7 +35,7 @@ enum hosted_role {
 
 /* The result of the owner's latest comparison of the standbys with its own data. */
 struct hosted_comparison {
-	bool is_supported;	     /* false for release 0.3.0 */
+	bool is_supported;	     /* the owner compares; false if there is no result */
 	uint8_t request;	     /* the definition's compare_request when it started */
 	uint8_t compared, differing; /* bitmaps of nodes */
 };

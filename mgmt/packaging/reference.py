@@ -44,9 +44,8 @@ restarts (`cairnctl node restart`).
 The syntax is a subset of TOML: tables, `[[peer]]` blocks, single-line strings, integers, booleans
 and flat arrays. Dotted or quoted names, inline tables, floating-point numbers and dates are not
 supported. A size is a byte count or a string such as `"64MiB"`, with the units of the
-[command line](cli.md). Releases before 0.4.0 accept only integers with `B`, `K`, `M`, `G`, `KiB`,
-`MiB` or `GiB`. Settings that end in `_us` are in microseconds, and those that end in `_ms` are in
-milliseconds."""
+[command line](cli.md). Settings that end in `_us` are in microseconds, and those that end in `_ms`
+are in milliseconds."""
 
 
 def output(*command: str) -> str:

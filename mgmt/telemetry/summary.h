@@ -27,7 +27,7 @@
 /* clang-format on */
 
 /* Bits of summary_hosted.flags. */
-#define SUMMARY_HOSTED_KNOWN  0x01u /* the node's release supports hosted databases */
+#define SUMMARY_HOSTED_KNOWN  0x01u /* the node has filled in this structure */
 #define SUMMARY_HOSTED_SERVES 0x02u /* the node serves, so the figures are current */
 #define SUMMARY_HOSTED_SERVER 0x04u /* a server program is installed */
 #define SUMMARY_HOSTED_TLS    0x08u /* a certificate is configured */
@@ -48,15 +48,15 @@ struct summary_hosted {
 	uint32_t layout; /* identifies the catalog that `state` follows */
 	uint8_t state[HOSTED_MAX];
 	uint8_t flags;
-	uint32_t spill_mib : 24; /* the size of the spill files; 0 before 0.6.0 */
+	uint32_t spill_mib : 24; /* the size of the spill files */
 };
 
 /* This structure is the wire format, little-endian. Add new fields only at the end. */
 struct summary {
 	char version[GOSSIP_VERSION_BYTES - sizeof(struct gateway_extra)]; /* dataplane version */
-	struct gateway_extra gateway_extra; /* before 0.7.0, the padding of `version` */
-	uint32_t incarnation;		    /* 0: there is no summary */
-	uint32_t acked_us[NODES_MAX];	    /* time until each peer acknowledged */
+	struct gateway_extra gateway_extra;
+	uint32_t incarnation;	      /* 0: there is no summary */
+	uint32_t acked_us[NODES_MAX]; /* time until each peer acknowledged */
 	uint32_t rtt_us[NODES_MAX];
 #define SUMMARY_FIELD(name) uint32_t name;
 	SUMMARY_NUMBERS(SUMMARY_FIELD)

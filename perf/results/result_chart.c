@@ -29,7 +29,7 @@ double result_number(const json_t *object, const char *name)
 
 double result_throughput(const json_t *step)
 {
-	double completed = result_number(step, "completed_s"); /* absent before 0.3.0 */
+	double completed = result_number(step, "completed_s"); /* a stored result may lack it */
 
 	return isnan(completed) ? result_number(json_object_get(step, "all"), "ops_s") : completed;
 }

@@ -134,7 +134,7 @@ def main() -> None:
     parser.add_argument("--keys", type=command.at_least(FEW_KEYS), default=1_000_000, metavar="N")
     parser.add_argument("--engine", choices=("hermes", "raft"), default="hermes")
     parser.add_argument("--baseline", type=command.real_path, metavar="BUILD_DIR",
-                        help="a build of release 0.4.0, which has no index")
+                        help="another build to compare with")
     parser.add_argument("--timers", help="as for cairnctl lab up, if a busy machine excludes nodes")
     parser.add_argument("--only", type=command.names("part", PARTS), metavar="PARTS")
     args = parser.parse_args()

@@ -48,13 +48,6 @@ THROTTLE = r"""#!/bin/bash
 { stdbuf -o0 head -c BYTES; touch /root/paused; while [ -e /root/paused ]; do sleep 0.1; done; } |
     ssh "$@"
 """
-# Stands in for ssh. Hides the fact that release 0.5.0 does not report.
-OLD_HOST = r"""#!/bin/bash
-ssh "$@" | python3 -c 'import os
-while data := os.read(0, 1 << 20):
-    os.write(1, data.replace(b"shares_nics", b"other_facts"))'
-exit "${PIPESTATUS[0]}"
-"""
 UNSECURED = """[node]
 id = 0
 data = "/var/lib/cairn"
@@ -455,19 +448,6 @@ def test_restore_hosted(desk, servers):
                                    code=None).returncode == 0, 60, "the database serves")
 
 
-def test_old_xdp(desk, servers):
-    """A host of release 0.5.0, which reports no "shares_nics", cannot share its NIC."""
-    desk.write("/root/old", OLD_HOST, "755")
-    share = "CAIRN_SSH=/root/old cairnctl {} --device af_xdp:eth0 {} 10.77.0.201/24"
-    refused(desk, servers, share.format("cluster create root@node0", "--addresses"), 5, "would cut")
-    desk.shell(CREATE)
-    refused(desk, servers, share.format("node add root@node3", "--address"), 5, "would cut")
-    move = "cairnctl cluster device af_xdp:eth0 --node 0 --addresses 10.77.0.201/24 --dry-run"
-    desk.shell(move)
-    done = desk.shell(f"CAIRN_SSH=/root/old {move}", code=5)
-    expect("would cut the host off" in done.stderr, done.stderr)
-
-
 def test_single_xdp(desk, servers):
     """A one-node cluster can share its NIC, although no other node answers the probe."""
     desk.shell(f"cairnctl cluster create root@node0 {SMALL} --set memory.hugepages=never && "
@@ -552,7 +532,7 @@ def test(build, names):
         desk.write("/root/killer", KILLER, "755")
         for name in names or ("refusals", "options", "sudo", "create", "power", "replace",
                               "changed_options", "outdated", "changed_meanwhile", "reused",
-                              "unsecured", "restore", "restore_hosted", "old_xdp", "single_xdp",
+                              "unsecured", "restore", "restore_hosted", "single_xdp",
                               "abandoned", "restore_full", "until"):
             globals()["test_" + name](desk, servers)
             note(f"passed: {name}")

@@ -1,19 +1,14 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """shared_config.py BUILD_DIR [TEST...]: the cluster holds its backup schedule, certificate and
-hosts, and takes over those of release 0.4.0. Needs root and the Git history."""
+hosts. Needs root."""
 import json
-import os
-import shutil
 import sys
 from pathlib import Path
 
 sys.path.insert(1, str(Path(__file__).resolve().parents[1]))
-from harness.upgrade import release
-from hosts import (SMALL, Host, expect, install, machines, main, note, on_all, refused, repack,
-                   run, until)
+from hosts import SMALL, Host, expect, install, machines, main, note, on_all, refused, until
 
-RELEASE_0_4_0 = "d38f477e"
 CREATE = f"cairnctl cluster create {SMALL} --redis root@node0 root@node1"
 COLLEAGUE = "CAIRN_CONFIG_DIR=/root/colleague cairnctl"
 PASSWORD = "only-for-this-test"
@@ -131,50 +126,13 @@ def test_wipe(_build, desk, servers):
     refused(desk, servers, "cairnctl node wipe root@node2 --yes", 5, "has no node of cluster")
 
 
-def test_migration(build, desk, servers):
-    """In release 0.4.0, one node has missed a change of the schedule."""
-    old = release.build(RELEASE_0_4_0, build)
-    if not os.path.exists(f"{old}/mgmt/cairn-redis"):
-        run("ninja", "-C", old, "mgmt/cairn-redis")
-    for machine in desk, *servers:
-        for name in "cairnctl", "cairnd", "cairnutil", "cairn-dataplane", "cairn-redis":
-            shutil.copy(f"{old}/mgmt/{name}", machine.path("/usr/bin"))
-    desk.shell(f"{CREATE} && cairnctl cluster tls {certify(desk, 'first')} && "
-               "cairnctl backups schedule far:cairn --keep 5 && cp -r .config/cairn stale")
-    desk.shell(f"cairnctl cluster add root@node2 --certificate {certify(desk, 'own')} && "
-               "CAIRN_CONFIG_DIR=stale cairnctl backups schedule far:cairn --keep 30")
-    expect("0.4.0" in desk.shell("cairnctl cluster info").stdout, "the old release is running")
-
-    desk.shell("cp /usr/bin/cairnctl .")
-    install(desk, "cairn-tools")
-    refused(desk, [], "CAIRN_CONFIG_DIR=stale cairnctl backups stop", 6, "cannot reach node2")
-    expect("warning: the next backup replaces" in desk.shell(
-        "echo no | script -qec 'cairnctl backups schedule --keep 1' /dev/null", code=2).stdout,
-        "the backups are counted although the nodes cannot")
-    desk.shell("cairnctl backups take --hosts root@node2")
-    backups = stored(desk)
-    desk.shell(repack(desk, 1))
-    await_keep(desk, 30)
-    await_certificates(desk, "first", "first", "own")
-    until(lambda: len(hosts_from_one(desk)) == 3, 60, "the cluster has the context's hosts")
-
-    servers[0].shell("systemctl stop cairn")
-    desk.shell(f"export CAIRN_CONFIG_DIR=stale && cairnctl cluster tls {certify(desk, 'second')} "
-               "&& cairnctl backups schedule --keep 40 && cairnctl context list | grep root@node2")
-    servers[0].shell("systemctl start cairn")
-    await_keep(desk, 40)
-    await_certificates(desk, "second", "second", "second")
-    expect(stored(desk) > backups, "no backup was deleted")
-    desk.shell("cairnctl backups verify && ./cairnctl backups stop")
-
-
 def test(build, names):
     with machines(build, 3) as (desk, servers):
         install(desk, "cairn-tools")
         on_all(servers, lambda server: install(server, "cairn", "cairn-tools"))
         on_all(servers, lambda server: server.add_sudo_user("bob"))
         start_store(desk)
-        for name in names or ("minority", "wipe", "migration"):
+        for name in names or ("minority", "wipe"):
             globals()["test_" + name](build, desk, servers)
             note(f"passed: {name}")
             on_all(servers, Host.wipe)

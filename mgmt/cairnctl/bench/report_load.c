@@ -71,12 +71,11 @@ static int await_clients(const struct report *r, struct process *children, size_
 		if (json_is_false(linearizable))
 			json_object_set_new(r->result, "violation", json_true());
 		if (code != 0 && !json_is_true(linearizable) && !kv_signal_caught())
-			rc = output_fail(
-				CTL_EXIT_FAILED, ERROR_REPORT_FAILED,
-				"each load generator needs cairn-lab 0.5.0 or later, and a "
-				"route to the nodes' data addresses",
-				"the load from %s failed:\n%s", fleet_name(&r->clients[i].host),
-				children[i].errors);
+			rc = output_fail(CTL_EXIT_FAILED, ERROR_REPORT_FAILED,
+					 "each load generator needs the package cairn-lab, and a "
+					 "route to the nodes' data addresses",
+					 "the load from %s failed:\n%s",
+					 fleet_name(&r->clients[i].host), children[i].errors);
 		json_array_append_new(runs, run);
 	}
 	return kv_signal_caught() ? output_fail(CTL_EXIT_FAILED, ERROR_REPORT_FAILED, NULL,

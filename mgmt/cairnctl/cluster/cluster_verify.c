@@ -77,9 +77,6 @@ static int request(struct run *run, bool post)
 				   "cairnctl status", "cairnd at %s: %s", run->socket, error);
 	if (status < 400 || is_error(run->answer, PROBLEM_VERIFY_RUNNING))
 		return CTL_EXIT_OK;
-	if (is_error(run->answer, PROBLEM_API_NO_SUCH_PATH))
-		return fail(CTL_EXIT_UNREACHABLE, PROBLEM_VERIFY_INCOMPLETE,
-			    "cairnd runs a release before 0.3.0, which cannot compare replicas");
 	refusal = json_object_get(run->answer, CTL_FIELD_ERROR);
 	return output_fail(CTL_EXIT_UNREACHABLE, ask_text(refusal, CTL_FIELD_ID, "-"),
 			   ask_text(refusal, CTL_FIELD_CURE, NULL), "%s",

@@ -57,7 +57,7 @@ static bool is_to_go_out(const json_t *member)
 	       json_is_true(json_object_get(member, "drained"));
 }
 
-/* Releases before 0.4.0 do not report the field, so only an explicit false counts. */
+/* A node that is no longer listed counts too. */
 static bool is_to_be_removed(const json_t *member)
 {
 	return !json_is_false(json_object_get(member, "leaving"));

@@ -314,11 +314,6 @@ static int fail_refused(const struct target *t, const json_t *body, const char *
 	const char *id = ask_text(error, CTL_FIELD_ID, ERROR_API_REFUSED);
 	enum ctl_exit code = strncmp(id, "CAIRN-00", 8) == 0 ? CTL_EXIT_USAGE : CTL_EXIT_CONFLICT;
 
-	if (strcmp(id, ERROR_API_METHOD) == 0)
-		return output_fail(CTL_EXIT_CONFLICT, ERROR_CONFIG_UNVALIDATED,
-				   "upgrade that node to release 0.3.0 or later",
-				   "cairnd on %s is too old to change its settings%s", t->name,
-				   outcome);
 	return output_fail(strcmp(id, ERROR_CONFIG_PRIVILEGED) == 0 ? CTL_EXIT_DENIED : code, id,
 			   ask_text(error, CTL_FIELD_CURE, NULL), "%s: %s%s", t->name,
 			   ask_text(error, CTL_FIELD_TEXT, "refused"), outcome);
@@ -409,8 +404,7 @@ static int validate(struct rollout *o, struct target *t)
 	t->plan = post(o, t, NULL, error);
 	if (!t->plan)
 		return output_fail(CTL_EXIT_UNREACHABLE, ERROR_CONFIG_UNVALIDATED,
-				   "check that the node runs release 0.3.0 or later, and that you "
-				   "can run cairnctl there as an operator",
+				   "check that you can run cairnctl on that node as an operator",
 				   "cannot validate the settings on %s: %s" UNCHANGED, t->name,
 				   error);
 	if (json_object_get(t->plan, CTL_FIELD_ERROR))

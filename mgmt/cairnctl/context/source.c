@@ -47,7 +47,7 @@ static void read_lab(struct source *s)
 	const json_t *sockets = json_object_get(lab, "control");
 
 	s->cluster = parse_id(ask_text(lab, "cluster", ""));
-	/* Releases before 0.5.0 do not record this. */
+	/* A lab whose file lacks the field may be a copy. */
 	s->is_copy = !json_is_false(json_object_get(lab, "for_backup"));
 	for (size_t i = 0; i < json_array_size(sockets); i++) {
 		json_object_set_new(s->addresses, json_string_value(json_array_get(sockets, i)),

@@ -464,7 +464,7 @@ static enum outcome await_outcome(const struct key_edit *e)
 	}
 }
 
-/* The file was named with --file, or the local node is stopped or runs 0.2.0. */
+/* The file was named with --file, or the local node is stopped. */
 static void report_local(const struct key_edit *e)
 {
 	char list[32];

@@ -430,7 +430,7 @@ static int delete_database(struct manager *m)
 	json_decref(answer);
 	if (!rc)
 		kv_event_record(m->call, m->target.client, "hosted delete", cairn_text(m->name));
-	/* Neither a restore nor a release before 0.5.0 has recorded the name. */
+	/* The name may be unrecorded, for example after a restore. */
 	if (!rc && d && d->phase == HOSTED_READY)
 		name_assign(m, SERVICE_HOSTED);
 	if (!rc)

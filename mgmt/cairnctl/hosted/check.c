@@ -153,8 +153,7 @@ static const json_t *find_silent(const struct manager *m)
 
 	json_array_foreach(json_object_get(m->best, "nodes"), i, node)
 	{
-		if (!is_set(node, "reports") ||
-		    (is_set(node, "supported") && !is_set(node, "serves")))
+		if (!is_set(node, "reports") || !is_set(node, "serves"))
 			return node;
 	}
 	return NULL;
@@ -168,9 +167,8 @@ static bool is_any_unprepared(const struct manager *m, const struct hosted_defin
 
 	json_array_foreach(json_object_get(m->best, "nodes"), i, node)
 	{
-		if (is_set(node, "supported") &&
-		    (!is_set(node, "has_server") ||
-		     (d->tls_port && !is_set(node, "has_certificate"))))
+		if (is_set(node, "reports") && (!is_set(node, "has_server") ||
+						(d->tls_port && !is_set(node, "has_certificate"))))
 			return true;
 	}
 	return false;
@@ -182,10 +180,6 @@ static int check_node(const json_t *node, const struct hosted_definition *d)
 
 	if (!is_set(node, "reports"))
 		return CTL_EXIT_OK;
-	if (!is_set(node, "supported"))
-		return output_fail(CTL_EXIT_CONFLICT, ERROR_HOSTED_NODE_NOT_READY,
-				   "upgrade all nodes to 0.3.0 or later",
-				   "%s runs a release without hosted databases", name);
 	if (!is_set(node, "has_server"))
 		return output_fail(
 			CTL_EXIT_CONFLICT, ERROR_HOSTED_NODE_NOT_READY,
@@ -217,10 +211,6 @@ int check_nodes(struct manager *m, const struct hosted_definition *d)
 			CTL_EXIT_UNREACHABLE, ERROR_HOSTED_NODE_NOT_READY,
 			"check cairnctl status, and run the command on a serving data node",
 			"no node on this machine is serving");
-	if (d->has_short_log && !is_set(m->best, "supports_short_log"))
-		return output_fail(CTL_EXIT_CONFLICT, ERROR_HOSTED_NODE_NOT_READY,
-				   "finish upgrading all nodes, or omit --log",
-				   "--log short needs cluster version 0.6.0 or later");
 	json_array_foreach(json_object_get(m->best, "nodes"), i, node)
 	{
 		rc = rc ? rc : check_node(node, d);

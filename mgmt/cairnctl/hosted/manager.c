@@ -67,22 +67,6 @@ void manager_refresh(struct manager *m)
 	}
 }
 
-static int fail_unanswered(const struct manager *m)
-{
-	const json_t *answer;
-	size_t i;
-
-	json_array_foreach(m->answers, i, answer)
-	{
-		if (json_object_get(answer, CTL_FIELD_ERROR))
-			return output_fail(CTL_EXIT_CONFLICT, ERROR_HOSTED_NODE_NOT_READY,
-					   "upgrade all nodes to 0.3.0 or later",
-					   "cairnd does not support hosted databases: %s",
-					   ask_trouble(answer));
-	}
-	return ask_fail_silent(m->call);
-}
-
 int manager_open(struct manager *m, const struct ctl_call *call)
 {
 	return manager_open_named(m, call, call->argument_count > 0 ? call->argument[0] : NULL);
@@ -110,7 +94,7 @@ int manager_open_named(struct manager *m, const struct ctl_call *call, const cha
 	if (rc)
 		return rc;
 	manager_refresh(m);
-	return m->best ? CTL_EXIT_OK : fail_unanswered(m);
+	return m->best ? CTL_EXIT_OK : ask_fail_silent(m->call);
 }
 
 void manager_close(struct manager *m)

@@ -131,11 +131,10 @@ static void set_size(json_t *row, const char *column, const json_t *object, cons
 			json_string(manager_size((int64_t)ask_number(object, field), text)));
 }
 
-/* A cairnd before 0.7.0 does not report whether the owner listens. */
 static bool is_serving(const json_t *database)
 {
 	return json_is_integer(json_object_get(database, "owner")) &&
-	       !json_is_false(json_object_get(database, "serving"));
+	       json_is_true(json_object_get(database, "serving"));
 }
 
 static const char *state_of(const json_t *database)

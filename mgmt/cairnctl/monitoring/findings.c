@@ -36,11 +36,10 @@ static bool is_guess(const json_t *w)
 	return has_id(w, PROBLEM_PEERS_NOT_LINKED) || has_id(w, PROBLEM_NODE_OUT);
 }
 
-/* Releases before 0.6.0 do not mark their observations of a node. */
+/* A report of a cut link concerns two nodes, so it may name neither as its subject. */
 static bool is_observation(const json_t *w)
 {
-	return json_object_get(w, CTL_FIELD_ABOUT) || is_guess(w) || has_id(w, PROBLEM_LINK_CUT) ||
-	       has_id(w, PROBLEM_NODE_JOINING) || has_id(w, PROBLEM_NODE_DRAINED);
+	return json_object_get(w, CTL_FIELD_ABOUT) || has_id(w, PROBLEM_LINK_CUT);
 }
 
 static bool same_field(const json_t *a, const json_t *b, const char *name)

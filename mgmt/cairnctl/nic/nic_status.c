@@ -34,9 +34,7 @@ static void add_ports(json_t *ports, const json_t *answer)
 	json_t *own = json_object_get(answer, "ports");
 
 	if (json_array_size(own) == 0)
-		output_note("%s: %s", name,
-			    trouble ? trouble
-				    : "the dataplane is not running or is older than 0.2.0");
+		output_note("%s: %s", name, trouble ? trouble : "the dataplane is not running");
 	for (size_t i = 0; i < json_array_size(own); i++)
 		json_object_set_new(json_array_get(own, i), "node", json_string(name));
 	json_array_extend(ports, own);

@@ -16,22 +16,6 @@ static bool takes_login(const struct fleet_host *host, const char *device)
 		      pool_text(":%s", ask_text(host->facts, "interface", "?"))) == 0;
 }
 
-/* Before release 0.6.0, which added the fact "shares_nics", af_xdp: took all of a NIC's frames. */
-static bool takes_all_frames(const struct fleet_host *host, const char *device)
-{
-	const json_t *port;
-	size_t i;
-
-	if (strncmp(device, "af_xdp:", 7) != 0 || json_object_get(host->facts, "shares_nics"))
-		return false;
-	json_array_foreach(json_object_get(host->facts, "ports"), i, port)
-	{
-		if (strcmp(ask_text(port, "interface", ""), device + 7) == 0)
-			return false;
-	}
-	return true;
-}
-
 int admit_device(const struct fleet_host *host, const char *device)
 {
 	if (device && takes_login(host, device))
@@ -39,12 +23,6 @@ int admit_device(const struct fleet_host *host, const char *device)
 			CTL_EXIT_CONFLICT, ERROR_HOST_NETWORK, "choose another NIC, or udp:",
 			"%s would take the management interface of %s; nothing was changed", device,
 			fleet_name(host));
-	if (device && takes_all_frames(host, device))
-		return output_fail(CTL_EXIT_CONFLICT, ERROR_HOST_NETWORK,
-				   "upgrade the node first, or name a spare NIC",
-				   "%s runs %s, in which %s would cut the host off from that "
-				   "interface; nothing was changed",
-				   fleet_name(host), ask_text(host->facts, "version", "?"), device);
 	return CTL_EXIT_OK;
 }
 

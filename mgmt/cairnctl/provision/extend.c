@@ -465,12 +465,6 @@ static int plan_renewal(struct extend *e)
 			"instead",
 			"%s: %s is in /etc/fstab, but is not mounted; nothing was changed", host,
 			unmounted);
-	if (fleet_is_older(&e->host, "0.6.0"))
-		return output_fail(CTL_EXIT_CONFLICT, ERROR_NODE_NOT_ADMITTED,
-				   pool_text("run: cairnctl node remove %s; cairnctl node wipe %s; "
-					     "cairnctl node add %s",
-					     e->old, host, host),
-				   "%s has a release before 0.6.0; nothing was changed", host);
 	if (find_difference(e))
 		return plan_refuse(&e->host, find_difference(e));
 	e->renews = true;

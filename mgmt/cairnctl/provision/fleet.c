@@ -122,13 +122,7 @@ int fleet_stage(struct fleet_host *host, const char *config, const char *keys, b
 	if (host->versions_above != 0)
 		json_object_set_new(host->request, "versions_above",
 				    json_sprintf("%" PRIu64, host->versions_above));
-	int rc = fleet_step(host, 1, "stage");
-
-	if (!rc && ask_number(host->response, "versions_above") != host->versions_above)
-		return output_fail(
-			CTL_EXIT_CONFLICT, ERROR_HOST_UNSUITABLE, "upgrade Cairn on that machine",
-			"%s: --from-backup needs release 0.4.0 or later", fleet_name(host));
-	return rc;
+	return fleet_step(host, 1, "stage");
 }
 
 int fleet_rehearse(struct fleet_host *hosts, size_t count, const char *cluster)

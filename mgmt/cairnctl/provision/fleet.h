@@ -50,7 +50,7 @@ int fleet_inspect(struct fleet_host *host, const char *data);
 bool fleet_state_is(const struct fleet_host *host, const char *state);
 bool fleet_is_appliance(const struct fleet_host *host);
 
-/* Returns true if the host has a release before this one, such as "0.4.0". */
+/* Returns true if the host has a release before this one, such as "0.8.0". */
 bool fleet_is_older(const struct fleet_host *host, const char *release);
 
 /* Returns true once the host's plan can no longer be replaced. */
@@ -70,7 +70,7 @@ int fleet_withdraw(struct fleet_host *host);
 /* Reads a node's key file. *ret_keys is NULL if the cluster has none. */
 int fleet_keys(struct fleet_host *host, const char **ret_keys);
 
-/* Reads a node's other secrets (step_collect_files). A host before 0.4.0 returns none. */
+/* Reads a node's other secrets (step_collect_files). */
 int fleet_files(struct fleet_host *host, json_t **ret_files);
 
 /* Installs such files on hosts that belong to the cluster, or have staged its plan. */

@@ -548,11 +548,6 @@ void network_update_peers(const json_t *status, const json_t *moved, const char 
 
 /* ---- firewalls ------------------------------------------------------------------------------- */
 
-static bool can_probe_udp(const struct fleet_host *host)
-{
-	return strcmp(host->device, NETWORK_UDP) == 0 && !fleet_is_older(host, "0.4.0");
-}
-
 /* Returns the addresses of the other hosts among the first `count`. */
 static json_t *others(const struct fleet_host *hosts, size_t count, size_t own)
 {
@@ -576,7 +571,7 @@ int network_check_firewall(struct fleet_host *hosts, size_t count, const struct 
 	args_u64(plan_text(hosts->settings, "net.port", "7400"), &port);
 	args_u64(plan_text(hosts->settings, "cluster.shards", "1"), &shards);
 	for (size_t i = 0; i < total; i++) {
-		if (total == 1 || !can_probe_udp(&all[i]))
+		if (total == 1 || strcmp(all[i].device, NETWORK_UDP) != 0)
 			return CTL_EXIT_OK;
 		all[i].request = pool_keep(json_pack(
 			"{s:s, s:I, s:I, s:o, s:o}", "address", plan_ip(&all[i]), "port",

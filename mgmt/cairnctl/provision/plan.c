@@ -179,7 +179,6 @@ void plan_choose_sizes(json_t *settings, const struct fleet_host *hosts, size_t 
 	bool may_spill = !json_object_get(settings, "storage.spill");
 
 	for (const struct fleet_host *h = hosts; h < hosts + count; h++) {
-		may_spill &= strverscmp(ask_text(h->facts, "version", ""), "0.6.0") >= 0;
 		if (h->witness)
 			continue;
 		shards = max_u64(shards, ask_number(h->facts, "shards"));

@@ -97,8 +97,8 @@ int publish_select(struct publish *p)
 	if (!rc && !is_shared && context_in_use() && names_of(p->status, ~reached)[0])
 		return output_fail(CTL_EXIT_UNREACHABLE, ERROR_SHARED_NO_QUORUM,
 				   "start that node, or add its host with cairnctl context set",
-				   "cannot reach %s, which catches up only with authentication and "
-				   "cluster version 0.5.0; nothing was changed",
+				   "cannot reach %s, which catches up only with authentication; "
+				   "nothing was changed",
 				   names_of(p->status, ~reached));
 	return rc;
 }

@@ -12,7 +12,7 @@
 
 #define STEP_DATA_DEFAULT   "/var/lib/cairn"
 #define STEP_APPLIANCE_PORT "/usr/lib/cairn/port"
-#define STEP_OLD_NIC_UNIT   "/etc/systemd/system/cairn.service.d/nic.conf" /* before 0.5.0 */
+#define STEP_OLD_NIC_UNIT   "/etc/systemd/system/cairn.service.d/nic.conf" /* no longer written */
 
 /* The values of "state" in the response of step_inspect. */
 #define STEP_BLANK	"blank"

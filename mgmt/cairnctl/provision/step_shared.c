@@ -49,7 +49,7 @@ static bool have_same(json_t *names, const json_t *a, const json_t *b)
 	return true;
 }
 
-/* Release 0.4.0 sends one change to all nodes concurrently, so an equal value also counts. */
+/* A concurrent command may have made the same change, so an equal value also counts. */
 static bool is_stored(json_t *entries, const struct shared_config *before,
 		      const struct shared_config *now)
 {

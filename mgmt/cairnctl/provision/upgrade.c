@@ -12,7 +12,6 @@
 #include "mgmt/cairnctl/provision/provision.h"
 #include "mgmt/cairnctl/provision/release_files.h"
 #include "mgmt/cairnctl/provision/upgrade_floor.h"
-#include "mgmt/cairnctl/provision/upgrade_memory.h"
 #include "mgmt/cairnctl/provision/upgrade_report.h"
 #include "mgmt/cli/change.h"
 #include "mgmt/cli/members.h"
@@ -89,8 +88,6 @@ static int inspect(struct upgrade *u, size_t i, const json_t *files)
 	rc = installer_inspect(m, files);
 	if (!rc)
 		rc = upgrade_floor_check_plan(m, u->restart.plan);
-	if (!rc)
-		rc = upgrade_memory_check(m, status_of(u, i));
 	if (rc)
 		return rc;
 	u->pending[i] = m->state != INSTALLER_CURRENT;

@@ -109,8 +109,6 @@ static bool is_kept(const char *socket, const json_t *record, char error[HTTP_CL
 	json_t *body;
 	long status;
 
-	if (!json_is_integer(record))
-		return true; /* an earlier release, which does not tell */
 	snprintf(path, sizeof(path), CTL_PATH_AUDIT "?record=%" JSON_INTEGER_FORMAT,
 		 json_integer_value(record));
 	do {
@@ -137,7 +135,7 @@ static bool take_down(const char *socket, const char *path, char error[HTTP_CLIE
 	if (!done)
 		snprintf(error, HTTP_CLIENT_ERROR_BYTES, "%s",
 			 ask_text(json_object_get(body, CTL_FIELD_ERROR), CTL_FIELD_TEXT,
-				  "it runs an older release"));
+				  "it has refused the record"));
 	done = done && is_kept(socket, json_object_get(body, "record"), error);
 	json_decref(body);
 	return done;

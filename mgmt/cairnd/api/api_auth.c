@@ -19,7 +19,7 @@ static const struct guard_stats *stats_of(const struct api_view *view)
 	return stats && stats->fingerprint != 0 ? stats : NULL;
 }
 
-/* Returns a static copy, or NULL if the running dataplane reports none, as in 0.2.0. */
+/* Returns a static copy, or NULL if the running dataplane reports none. */
 static const struct key_status *key_status_of(const struct api_view *view)
 {
 	static struct key_status status;

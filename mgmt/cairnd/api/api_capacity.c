@@ -47,24 +47,6 @@ const char *api_capacity_text(enum resource r, uint64_t amount, char out[API_CAP
 
 /* ---- measurement ----------------------------------------------------------------------------- */
 
-/* A dataplane of an earlier release has no quota, and applies these limits to its own size. */
-static struct quota_stats quota_of(const struct api_view *view, uint16_t worker)
-{
-	const struct worker_stats *w = &view->region->worker[worker];
-	struct quota_stats q = view->region->extra[worker].stats.quota;
-	uint8_t self = (uint8_t)view->config->node_id;
-
-	if (q.limit.of[RESOURCE_KEYS] != 0)
-		return q;
-	return (struct quota_stats) {
-		.used = { { w->store_keys, w->store_blob_used,
-			    w->wal_device_bytes - w->wal_remaining_bytes } },
-		.limit = { { w->store_keys_max * 19 / 20, w->store_blob_bytes * 19 / 20,
-			     w->wal_device_bytes * LOG_REFUSES / 1000 } },
-		.node = { self, self, self },
-	};
-}
-
 /* Returns the nodes that count towards the quota and have as much of a resource as `node`. */
 static uint8_t nodes_like(const struct api_view *view, uint8_t node, enum resource r)
 {
@@ -85,7 +67,7 @@ static struct resource_use measure(const struct api_view *view, enum resource r)
 	double fullest = -1;
 
 	for (uint16_t i = 0; i < totals_workers(view->region); i++) {
-		struct quota_stats q = quota_of(view, i);
+		struct quota_stats q = view->region->extra[i].stats.quota;
 		uint64_t limit = q.limit.of[r];
 		double fraction = (double)min_u64(q.used.of[r], limit) / (double)max_u64(limit, 1);
 

@@ -6,7 +6,7 @@
 #include "mgmt/cairnd/api/api.h"
 #include "mgmt/cairnd/monitoring/exposition.h"
 
-/* Returns a new array, which is empty if the dataplane is stopped or older than 0.2.0. */
+/* Returns a new array, which is empty if the dataplane is stopped. */
 json_t *api_ports(const struct api_view *view);
 
 /* Appends a warning for each failed port. */

@@ -183,8 +183,7 @@ static bool can_verify(const struct api_view *view, struct problem *p)
 			    "%s cannot compare the replicas because its state is %s",
 			    api_name(view), api_state(view));
 	else if (!view->verify || !view->service)
-		problem_set(p, PROBLEM_VERIFY_INCOMPLETE,
-			    "the dataplane of %s is starting, or runs a release before 0.3.0",
+		problem_set(p, PROBLEM_VERIFY_INCOMPLETE, "the dataplane of %s is starting",
 			    api_name(view));
 	else if (view->service->state.node[view->service->node].want == WANT_WITNESS)
 		problem_set(p, PROBLEM_VERIFY_INCOMPLETE, "%s is a witness and holds no data",

@@ -34,9 +34,6 @@ static int change(const struct service_link *link, uint16_t type, uint16_t flags
 
 int address_kernel_renew(const struct service_link *link)
 {
-	/* A renewal would keep the label that release 0.6.0 has given the address. */
-	if (link->has_old_label)
-		(void)change(link, RTM_DELADDR, 0);
 	return change(link, RTM_NEWADDR, NLM_F_CREATE | NLM_F_REPLACE);
 }
 

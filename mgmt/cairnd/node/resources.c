@@ -94,7 +94,7 @@ static void check_disk(const struct config *c, struct problem *p)
 		    needed >> 20, c->node_data, (uint64_t)disk.f_bavail * disk.f_frsize >> 20);
 }
 
-/* Before release 0.6.0, a node took pages that were reserved by hand. Now it adds its own. */
+/* A node reserves its own pages, so any that were reserved by hand stay unused. */
 void resources_check_pages(const char *root, const struct api_view *view, struct problem *p)
 {
 	uint64_t page_bytes = hugepage_default_bytes(root);

@@ -6,7 +6,7 @@
  *    0  u32 the newest Redis version   4  u32 the newest Valkey version
  *    8  up to WRITERS_MAX spans: u32 release, u64 first position, u64 end
  *
- * Release 0.3.0 reads and writes only the first two fields.
+ * A stored value may end after the first two fields.
  */
 #ifndef CAIRN_MGMT_HOSTED_HOST_WRITERS_H
 #define CAIRN_MGMT_HOSTED_HOST_WRITERS_H

@@ -105,7 +105,7 @@ static int receive_login(struct redis_login *login)
 	if (user_open(REDIS_URL_LOGIN_INPUT, &unused) < 0 ||
 	    fread(login, sizeof(*login), 1, stdin) != 1)
 		return output_fail(CTL_EXIT_FAILED, ERROR_SOURCE_DENIED,
-				   "use cairnctl 0.2.0 or later on both machines",
+				   "check the SSH connection, and try again",
 				   "the credentials for the source were not received");
 	login->user[sizeof(login->user) - 1] = '\0';
 	login->password[sizeof(login->password) - 1] = '\0';

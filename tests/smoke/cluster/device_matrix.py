@@ -91,7 +91,7 @@ def check(build, kind, huge, workers, queues=1):
 
 
 def compare_programs(build):
-    """Each kill leaves a program behind. Releases before 0.6.0 left libxdp's."""
+    """Compares Cairn's XDP program with libxdp's default one."""
     default = next(pathlib.Path("/usr/lib").glob("*/bpf/xsk_def_xdp_prog.o"))
     settings = {"xsk_def_prog": f'driver_args = "af_xdp:xdp_prog={default}"\n', "cairn_": ""}
     rates = {name: [] for name in settings}
@@ -101,6 +101,8 @@ def compare_programs(build):
         text = config(lab, 0).read_text()
         for name in [*settings] * 15:
             lab.ctl("lab", "kill", 0, code=0)
+            subprocess.run(["ip", "-n", lab.description()["netns"][0], "link", "set", "eth0", "xdp",
+                            "off"], check=True)
             config(lab, 0).write_text(text.replace("[net]\n", f"[net]\n{settings[name]}"))
             lab.ctl("lab", "start", 0, code=0)
             lab.serving()

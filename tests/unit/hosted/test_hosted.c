@@ -150,8 +150,7 @@ static void cluster_ports_are_taken(void **state)
 	assert_null(hosted_port_rival(&config, 7000));
 }
 
-/* A node of release 0.2.0 sends a summary that ends with zeros. */
-static void an_older_node_is_not_supported(void **state)
+static void an_empty_summary_shows_no_service(void **state)
 {
 	static struct control_status service;
 	static struct monitor monitor;
@@ -166,7 +165,7 @@ static void an_older_node_is_not_supported(void **state)
 	monitor.node[0].incarnation = 1;
 	json_t *answer = api_hosted(&view), *nodes = json_object_get(answer, "nodes");
 
-	assert_true(json_is_false(json_object_get(json_array_get(nodes, 0), "supported")));
+	assert_true(json_is_false(json_object_get(json_array_get(nodes, 0), "serves")));
 	assert_true(json_is_false(json_object_get(json_array_get(nodes, 1), "reports")));
 	assert_null(hosted_state_at(&view, 0, 0));
 	json_decref(answer);
@@ -179,7 +178,7 @@ int main(void)
 		cmocka_unit_test(addresses_follow_the_gateway),
 		cmocka_unit_test(space_is_reported_and_guarded),
 		cmocka_unit_test(cluster_ports_are_taken),
-		cmocka_unit_test(an_older_node_is_not_supported),
+		cmocka_unit_test(an_empty_summary_shows_no_service),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -56,6 +56,14 @@ static void make_service(void)
 	}
 }
 
+static void fill_worker(int worker, uint64_t keys, uint64_t log_bytes)
+{
+	region.worker[worker].store_keys = keys;
+	region.worker[worker].wal_remaining_bytes = (8 << 20) - log_bytes;
+	region.extra[worker].stats.quota.used.of[RESOURCE_KEYS] = keys;
+	region.extra[worker].stats.quota.used.of[RESOURCE_LOG] = log_bytes;
+}
+
 /* A healthy node with two workers and four shards. */
 static int make_node(void **state)
 {
@@ -83,6 +91,9 @@ static int make_node(void **state)
 		w->store_keys_max = 1000;
 		w->store_blob_bytes = 1 << 20;
 		w->wal_device_bytes = w->wal_remaining_bytes = 8 << 20;
+		region.extra[w - region.worker].stats.quota =
+			(struct quota_stats) { .limit = { { 950, 996147, 7130316 } },
+					       .node = { 1, 1, 1 } };
 		w->replica.reads = 10;
 	}
 	make_service();
@@ -205,16 +216,15 @@ static void warnings_have_their_reasons(void **state)
 	(void)state;
 	region.memory_huge = 0;
 	service.peer[2].age_ns = 3000000000;
-	region.worker[0].store_keys = region.worker[1].store_keys = 990;
-	region.worker[0].wal_remaining_bytes = region.worker[1].wal_remaining_bytes = 2 << 20;
+	fill_worker(0, 990, 6 << 20);
+	fill_worker(1, 990, 6 << 20);
 	h = api_health(&view);
 	expect_text(h, "schema", "cairn.health/1");
 	assert_true(json_is_true(at(h, "healthy"))); /* the other's death is not its failure */
 	expect_warnings(at(h, "reasons"), "CAIRN-0102 CAIRN-0103 CAIRN-0104 CAIRN-0101");
 	json_decref(h);
 	service.peer[2].age_ns = 0;
-	region.worker[1].store_keys = 0;
-	region.worker[1].wal_remaining_bytes = 8 << 20;
+	fill_worker(1, 0, 0);
 	h = api_health(&view);
 	assert_true(json_is_true(at(h, "healthy")));
 	expect_warnings(at(h, "reasons"),
@@ -751,7 +761,7 @@ static void a_failed_disk_is_named(void **state)
 	assert_false(api_too_small(&view, &small));
 	region.worker[1].disk_error = 0; /* no error of the disk: what it copied did not fit */
 	assert_true(api_too_small(&view, &small)); /* one large value */
-	region.worker[1].store_keys = 980;
+	fill_worker(1, 980, 0);
 	h = api_health(&view);
 	expect_warnings(at(h, "reasons"), "CAIRN-0205 CAIRN-0111 CAIRN-0103");
 	json_decref(h);
@@ -762,7 +772,7 @@ static void a_failed_disk_is_named(void **state)
 	expect_warnings(at(h, "reasons"), "CAIRN-0205 CAIRN-0111 CAIRN-0103");
 	json_decref(h);
 	region.state = region.worker[1].state = DATAPLANE_SERVING;
-	region.worker[1].store_keys = 0;
+	fill_worker(1, 0, 0);
 	assert_false(api_too_small(&view, &small));
 	h = api_health(&view);
 	expect_warnings(at(h, "reasons"), "CAIRN-0205");

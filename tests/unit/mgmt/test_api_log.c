@@ -20,6 +20,16 @@ static struct supervisor supervisor;
 static struct stats_region region;
 static struct api_view view;
 
+static void set_remaining(int worker, uint64_t bytes)
+{
+	struct quota_stats *quota = &region.extra[worker].stats.quota;
+
+	region.worker[worker].wal_device_bytes = 8 << 20;
+	region.worker[worker].wal_remaining_bytes = bytes;
+	quota->limit.of[RESOURCE_LOG] = (8ull << 20) * 85 / 100;
+	quota->used.of[RESOURCE_LOG] = (8 << 20) - bytes;
+}
+
 /* A node with two workers; there is no view service to ask. */
 static int make_node(void **state)
 {
@@ -34,7 +44,7 @@ static int make_node(void **state)
 		.state = DATAPLANE_SERVING, .worker_count = 2, .disk_uring = 1, .disk_direct = 1
 	};
 	for (int i = 0; i < 2; i++)
-		region.worker[i].wal_device_bytes = region.worker[i].wal_remaining_bytes = 8 << 20;
+		set_remaining(i, 8 << 20);
 	view = (struct api_view) { .config = &config,
 				   .supervisor = &supervisor,
 				   .region = &region };
@@ -78,7 +88,7 @@ static void a_log_that_gets_too_small(void **state)
 	for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
 		static const char *const lists[] = { "notices", "warnings" };
 
-		region.worker[1].wal_remaining_bytes = (8u << 20) / 100 * cases[i].left + 999;
+		set_remaining(1, (8u << 20) / 100 * cases[i].left + 999);
 		region.worker[1].space = cases[i].left == 15 ? SPACE_LOW : SPACE_OK;
 		json_t *s = api_status(&view);
 		for (size_t l = 0; l < ARRAY_LEN(lists); l++) {
@@ -107,7 +117,7 @@ static void a_log_that_fills(void **state)
 	assert_int_equal(growth_left_s(&g, start + 10 * hour), 30 * 10 * 3600);
 	view.growth = &g;
 	view.now_ns = start + 10 * hour;
-	region.worker[0].wal_remaining_bytes = (8 << 20) / 100 * 45;
+	set_remaining(0, (8 << 20) / 100 * 45);
 	json_t *s = api_status(&view);
 	assert_int_equal(log_number(s, "left_s"), 30 * 10 * 3600);
 	assert_non_null(strstr(said(s, "notices", "CAIRN-0104"),
@@ -130,7 +140,7 @@ static void a_log_that_waits(void **state)
 	assert_true(json_is_null(json_object_get(json_object_get(s, "log"), "waits_ms")));
 	assert_null(said(s, "warnings", "CAIRN-0134"));
 	json_decref(s);
-	region.worker[1].wal_remaining_bytes = (8u << 20) / 100 * 60 + 999;
+	set_remaining(1, (8u << 20) / 100 * 60 + 999);
 	region.worker[1].log_wait = STATS_WAIT_DISK;
 	region.worker[1].log_wait_ds = 31;
 	s = api_status(&view);

@@ -115,9 +115,9 @@ static void new_file_is_not_obsolete(void **state)
 }
 
 /* Returns true if a node whose stored revision is `a` starts from `b`. */
-static bool starts_from_file(uint64_t cluster, uint32_t incarnation, uint64_t ignored)
+static bool starts_from_file(uint64_t cluster, uint32_t incarnation)
 {
-	struct key_ballots ballots = { 16, 16, .cluster = 7, .incarnation = 3, .ignored = ignored };
+	struct key_ballots ballots = { 16, 16, .cluster = 7, .incarnation = 3 };
 	static struct keyring keys;
 	bool replaced;
 
@@ -127,22 +127,21 @@ static bool starts_from_file(uint64_t cluster, uint32_t incarnation, uint64_t ig
 	return replaced;
 }
 
-static void file_wins_only_after_a_downgrade_or_in_a_new_cluster(void **state)
+static void file_wins_only_in_a_new_cluster(void **state)
 {
 	(void)state;
 	edit(&a, 3);
 	toggle(&b, 1);
 	toggle(&b, 4);
 	b.serial = 3;
-	assert_true(starts_from_file(7, 4, 0));
-	assert_false(starts_from_file(7, 4, b.fingerprint));
-	assert_false(starts_from_file(7, 3, 0)); /* a restart */
-	assert_false(starts_from_file(8, 4, 0)); /* an unsafe recovery */
-	assert_false(starts_from_file(7, 0, 0)); /* a restore */
+	assert_false(starts_from_file(7, 4));
+	assert_false(starts_from_file(7, 3)); /* a restart */
+	assert_false(starts_from_file(8, 4)); /* an unsafe recovery */
+	assert_false(starts_from_file(7, 0)); /* a restore */
 	b.node.credential.secret[0][0] = 1;
 	keyring_finish(&b);
-	assert_true(starts_from_file(7, 0, 0));
-	assert_false(starts_from_file(7, 3, 0));
+	assert_true(starts_from_file(7, 0));
+	assert_false(starts_from_file(7, 3));
 }
 
 /* Saving reuses the same two files, and does not extend them for a revocation. */
@@ -802,7 +801,7 @@ int main(void)
 		cmocka_unit_test_setup(stale_copy_never_wins, setup),
 		cmocka_unit_test_setup(manual_edits_are_adopted, setup),
 		cmocka_unit_test_setup(new_file_is_not_obsolete, setup),
-		cmocka_unit_test_setup(file_wins_only_after_a_downgrade_or_in_a_new_cluster, setup),
+		cmocka_unit_test_setup(file_wins_only_in_a_new_cluster, setup),
 		cmocka_unit_test_setup(saving_needs_no_free_space, setup),
 		cmocka_unit_test_setup(slow_peer_is_not_manual, setup),
 		cmocka_unit_test_setup(equal_ballots_converge, setup),

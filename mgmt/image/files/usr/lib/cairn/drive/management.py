@@ -3,7 +3,7 @@
 
 Other ports get no static addresses, because "cluster create" picks the data port among the ports
 that the machine does not use. Lines that start with #networkd go into the interface's
-systemd-networkd file. To release 0.6.0 they are comments, so a rollback keeps the first address."""
+systemd-networkd file. An old image reads them as comments, and keeps the first address."""
 from dataclasses import dataclass
 from fnmatch import fnmatchcase
 

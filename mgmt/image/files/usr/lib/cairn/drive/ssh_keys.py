@@ -66,7 +66,7 @@ def of_users(value: Value, report: Report) -> Iterator[str]:
 
 
 def of_user_data(documents: list[Value], report: Report) -> list[str]:
-    """As in release 0.6.0, the keys of all parts count."""
+    """Unlike in cloud-init, the keys of all parts count."""
     lines: list[str] = []
     for document in documents:
         if lines and document.get(*NAMES, "user", "users"):

@@ -164,8 +164,8 @@ def syntax_error(error: Exception, text: str, start: Place) -> Malformed:
 
 
 def parse(text: str, start: Place, report: Report) -> list[Value]:
-    """Returns the documents that are not empty. PyYAML is cloud-init's parser. Release 0.6.0 used
-    libfyaml, which accepts some other forms, such as a tab after a colon."""
+    """Returns the documents that are not empty. PyYAML is cloud-init's parser. Existing drives
+    also have some forms that only libfyaml accepts, such as a tab after a colon."""
     try:
         nodes = compose(text)
     except (yaml.YAMLError, RecursionError) as first:
