@@ -243,7 +243,7 @@ static int set_word(struct parse *s, const struct config_key *key, const struct 
 	case CONFIG_MODE:
 		return parse_base(text, 8, ret) ? 0 : bad_text(s, item, "octal such as \"0660\"");
 	case CONFIG_CHOICE:
-		snprintf(wanted, sizeof(wanted), "one of: %s", config_offered(key));
+		snprintf(wanted, sizeof(wanted), "one of: %s", key->choices);
 		return parse_choice(key->choices, text, ret) ? 0 : bad_text(s, item, wanted);
 	case CONFIG_TEXT:
 	case CONFIG_NUMBER:

@@ -101,7 +101,6 @@ struct config {
 	uint64_t net_join_mib_s; /* of the whole node; 0: adaptive */
 
 	uint64_t storage_wal_bytes;   /* of each stream; a file that is shorter grows */
-	uint64_t storage_durability;  /* enum durability */
 	uint64_t storage_scrub_hours; /* 0: never */
 	uint64_t storage_spill;	      /* 0 or 1 */
 	uint64_t storage_verify_interval_s;
@@ -132,7 +131,6 @@ struct config {
 	char redis_announce[CONFIG_PATH_BYTES], redis_tls_announce[CONFIG_PATH_BYTES];
 	char redis_service_names[CONFIG_PATH_BYTES];
 	uint64_t redis_address;				     /* host byte order; 0: none */
-	uint64_t redis_cluster_mode;			     /* 0 or 1 */
 	uint64_t redis_cluster_port, redis_cluster_tls_port; /* the first of each range; 0: none */
 	uint64_t redis_cluster_masters, redis_cluster_database;
 
@@ -202,7 +200,7 @@ bool config_key_is_default(const struct config *c, uint32_t index);
 bool config_has_redis(const struct config *c);
 bool config_same_redis(const struct config *a, const struct config *b);
 
-/* Returns true if the gateway serves Redis Cluster clients, in cluster_mode or on cluster ports. */
+/* Returns true if the gateway has ports for Redis Cluster clients. */
 bool config_has_redis_cluster(const struct config *c);
 bool config_is_cluster_port(const struct config *c, uint64_t port);
 

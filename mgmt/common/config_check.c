@@ -322,12 +322,7 @@ static int check_storage(const struct config_check *k)
 		return config_check_fail(k, "storage.wal_bytes", PROBLEM_CONFIG_OUT_OF_RANGE,
 					 "\"wal_bytes\" = %llu is not a multiple of 4096",
 					 (unsigned long long)k->c->storage_wal_bytes);
-	if (k->c->storage_durability == DURABILITY_ALL)
-		return 0;
-	config_check_fail(k, "storage.durability", PROBLEM_CONFIG_NOT_AVAILABLE,
-			  "\"durability\" = \"%s\" is not implemented",
-			  k->c->storage_durability == DURABILITY_MEMORY ? "memory" : "quorum");
-	return problem_cure(k->p, "set durability = \"all\"");
+	return 0;
 }
 
 /* The core's timer wheel spans 16 retransmissions, and a replay must fit half of it. */

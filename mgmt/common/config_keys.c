@@ -163,10 +163,6 @@ const struct config_key config_keys[] = {
 	  .help = "Keep the snapshots of hosted databases in spill files instead of memory. Each\n"
 		  "worker's file takes half the size of its log. Use the same value on all nodes.\n"
 		  "cairnctl cluster create enables this if the disks have the space." },
-	{ "storage", "durability", CONFIG_CHOICE, AT(storage_durability), .value = "\"all\"",
-	  .choices = "memory quorum all", .min = DURABILITY_ALL,
-	  .help = "When a write is acknowledged. With \"all\", the write must be durable on\n"
-		  "every member (Hermes) or on a majority of the members (Raft)." },
 	{ "storage", "batch_interval_us", CONFIG_NUMBER, AT(storage_batch_interval_us), .max = 5000,
 	  .value = "0",
 	  .help = "Minimum time between a worker's log writes, unless a batch is full. It reduces\n"
@@ -327,9 +323,6 @@ const struct config_key config_keys[] = {
 	  .value = "15",
 	  .help = "The database that clients of the cluster ports see as their database 0. Set\n"
 		  "the same value on all nodes. Database 0 contains the native keys." },
-	{ "redis", "cluster_mode", CONFIG_FLAG, AT(redis_cluster_mode), .value = "false",
-	  .help = "If true, listen and tls_listen appear as a Redis Cluster with one master.\n"
-		  "New applications should use cluster_port instead." },
 	{ "redis", "service_names", CONFIG_TEXT, AT(redis_service_names), .value = "\"mymaster\"",
 	  .help = "Service names that SENTINEL MASTERS lists, separated by spaces. Include every\n"
 		  "name that Sentinel clients use, and set the same names on all nodes.\n"
@@ -368,8 +361,7 @@ bool config_has_redis(const struct config *c)
 
 bool config_has_redis_cluster(const struct config *c)
 {
-	return c->redis_cluster_mode || c->redis_cluster_port != 0 ||
-	       c->redis_cluster_tls_port != 0;
+	return c->redis_cluster_port != 0 || c->redis_cluster_tls_port != 0;
 }
 
 bool config_is_cluster_port(const struct config *c, uint64_t port)
@@ -393,15 +385,6 @@ bool config_same_redis(const struct config *a, const struct config *b)
 			   config_key_value(b, i, other, sizeof(other))) != 0)
 			return false;
 	return true;
-}
-
-const char *config_offered(const struct config_key *key)
-{
-	const char *words = key->choices;
-
-	for (uint64_t i = 0; i < key->min; i++)
-		words += strcspn(words, " ") + 1;
-	return words;
 }
 
 const char *config_choice(const char *choices, uint64_t index, char out[32])

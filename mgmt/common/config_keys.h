@@ -58,9 +58,6 @@ int config_check_all(const struct config_check *k, const config_rule *rules, uin
 /* config_choice: word `index` of choices into out[32]; "" when there is none. */
 const char *config_choice(const char *choices, uint64_t index, char out[32]);
 
-/* Return the choices to show to users. The first key->min choices parse, but fail validation. */
-const char *config_offered(const struct config_key *key);
-
 /* config_size_text: "256MiB", "4096". */
 const char *config_size_text(uint64_t bytes, char out[32]);
 

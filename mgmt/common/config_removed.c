@@ -7,8 +7,13 @@
 
 static const struct config_removed removed[] = {
 	{ "redis", "exec", "one-key",
-	  "every EXEC and multi-key command is accepted, and is atomic or fails" },
-	{ "redis", "pipeline", "by-key", "a connection's commands always take effect in order" },
+	  "every EXEC and multi-key command is accepted, and is atomic or fails", NULL },
+	{ "redis", "pipeline", "by-key", "a connection's commands always take effect in order",
+	  NULL },
+	{ "redis", "cluster_mode", "true", "Redis Cluster clients must use the cluster ports",
+	  "set redis.cluster_port or redis.cluster_tls_port, keep the clients' data with "
+	  "redis.cluster_database=0, and move the clients to those ports" },
+	{ "storage", "durability", NULL, "every acknowledged write is durable", NULL },
 };
 
 const struct config_removed *config_removed_at(size_t index)

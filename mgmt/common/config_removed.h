@@ -10,8 +10,10 @@
 
 struct config_removed {
 	const char *section, *name;
-	const char *lost;    /* the value whose effect is no longer available */
+	const char *lost;    /* the value whose effect is no longer available, or NULL */
 	const char *instead; /* what applies now */
+	/* If `lost` certainly has clients that will fail: what to do before unsetting it. */
+	const char *migration;
 };
 
 /* Both return NULL if there is no such setting. */

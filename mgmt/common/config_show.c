@@ -46,7 +46,7 @@ static void add_range(struct out *o, const struct config_key *key)
 		    config_size_text(key->max, high));
 		break;
 	case CONFIG_CHOICE:
-		add(o, "# One of: %s.\n", config_offered(key));
+		add(o, "# One of: %s.\n", key->choices);
 		break;
 	case CONFIG_TEXT:
 	case CONFIG_HEX:

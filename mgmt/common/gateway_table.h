@@ -19,7 +19,7 @@
 
 /* This structure is also a part of the summaries that the daemons exchange. */
 struct gateway_entry {
-	uint16_t port, tls_port; /* 0: none */
+	uint16_t reserved[2]; /* written as 0, and ignored */
 	uint8_t flags;
 	/*
 	 * Empty unless config_has_redis_cluster(). If the gateway has TLS, the host for other

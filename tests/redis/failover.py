@@ -2,8 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """failover.py BUILD_DIR: the manual's client examples and HAProxy configuration write again within
 5 s after their node is killed, loses power or loses its data network. The test runs in its own
-network and mount namespaces, with a client network that is separate from the data network.
-The argument "cluster" selects only the clients of [redis] cluster_mode."""
+network and mount namespaces, with a client network that is separate from the data network."""
 import contextlib
 import os
 import re
@@ -51,30 +50,6 @@ const node = async (client) => (await client.info("consensus")).match(/node:(.)/
   }
 })();
 """
-# A cluster client prints the node that it takes for the master, whose address is 10.78.NODE.2.
-CLUSTER_PYTHON = """
-import os, sys, time
-sys.path.insert(0, os.environ["CURRENT_REDIS_PY"])
-import redis
-exec(%r)
-while not time.sleep(0.1):
-    try:
-        client.set("shop:k", 1)
-        print(client.get_node_from_key("shop:k").host.split(".")[2], flush=True)
-    except (redis.RedisError, redis.exceptions.RedisClusterException):
-        pass
-"""
-CLUSTER_NODE = """
-const Redis = require("ioredis"), { createCluster } = require("redis");
-(async () => {
-  %s;
-  const node = () => (client.slots[0].master?.address ?? client.slots[0][0]).split(".")[2];
-  for (;;) {
-    await client.set("shop:k", "1").then(node).then(console.log, () => {});
-    await new Promise((resolve) => setTimeout(resolve, 100));
-  }
-})();
-"""
 
 
 def page(name):
@@ -99,15 +74,6 @@ def examples():
         node[f"{name}, Sentinel"] = block
     return {**{name: [program.DEBIAN_PYTHON, "-c", PYTHON % code] for name, code in python.items()},
             **{name: ["node", "-e", NODE % code] for name, code in node.items()}}
-
-
-def cluster_examples():
-    """The manual's cluster clients, on the ordinary port. Each knows only the node that fails."""
-    python, *node = (block.replace(":7000", ":6379") for language in ("python", "js")
-                     for block in blocks(language, "Redis Cluster clients"))
-    return {"redis-py, cluster": [program.DEBIAN_PYTHON, "-c", CLUSTER_PYTHON % python],
-            **{f"{name}, cluster": ["node", "-e", CLUSTER_NODE % block]
-               for name, block in zip(("ioredis", "node-redis"), node, strict=True)}}
 
 
 def ip(arguments):
@@ -172,21 +138,6 @@ def await_gateways():
               f"the gateway at {address} serves")
 
 
-def elect_node_0(lab):
-    """Restarts the master until all gateways name node 0 as the master, with two replicas."""
-    def is_master():
-        shards = [answers(lab.operator(node), "cluster", "slots") for node in range(3)]
-        if not isinstance(shards[0], list) or len(shards[0][0]) != 5 or shards != shards[:1] * 3:
-            return False
-        master = ADDRESSES.index(shards[0][0][2][0].decode())
-        if master != 0:
-            lab.ctl("node", "restart", master, code=0)
-        return master == 0
-    until(is_master, 120, "node 0 is the master")
-    subprocess.run(["redis-cli", "--user", "shop", "--cluster", "check", f"{ADDRESSES[1]}:6379"],
-                   env=dict(os.environ, REDISCLI_AUTH="PASSWORD"), check=True)
-
-
 def survive(lab, failure, clients):
     lab.serving(60)
     await_gateways()
@@ -207,7 +158,7 @@ def survive(lab, failure, clients):
             process.child.wait()
 
 
-def test(build, modes):
+def test(build, _):
     modules = fetched.npm(build, "node-failover-1", ["ioredis@6.2.0", "redis@6.4.0"])
     os.environ.update(RESOLV_MULTI="on", NODE_PATH=os.path.join(modules, "node_modules"))
     os.environ["CURRENT_REDIS_PY"] = fetched.redis_py(build)
@@ -219,13 +170,8 @@ def test(build, modes):
         lab.ctl("app", "create", "shop", "--password-file", "-", data="PASSWORD\n", code=0)
         with open(lab.path("haproxy.cfg"), "w") as f:
             f.write(blocks("haproxy", "HAProxy")[0])
-        failures = killed_processes, power_loss, cut_data_network
-        for failure in failures if modes != ["cluster"] else ():
+        for failure in killed_processes, power_loss, cut_data_network:
             survive(lab, failure, examples())
-        lab.configure(range(3), cluster_mode="true")
-        for failure in failures:
-            elect_node_0(lab)
-            survive(lab, failure, cluster_examples())
         await_gateways()
 
 

@@ -70,6 +70,16 @@ static bool has_rule(const json_t *user, const char *rule)
 
 /* ---- 0.8.0 ----------------------------------------------------------------------------------- */
 
+/* `value` is written as for "config set". */
+static bool has_value(const struct upgrade_node *n, const char *name, const char *value)
+{
+	const json_t *own = json_object_get(n->settings, name);
+
+	if (json_is_string(own))
+		return strcmp(json_string_value(own), value) == 0;
+	return json_equal(own, pool_keep(json_loads(value, JSON_DECODE_ANY, NULL)));
+}
+
 static void check_removed_settings(const struct upgrade_node *n)
 {
 	const struct config_removed *r;
@@ -77,11 +87,17 @@ static void check_removed_settings(const struct upgrade_node *n)
 	for (size_t i = 0; (r = config_removed_at(i)); i++) {
 		const char *name = pool_text("%s.%s", r->section, r->name);
 
-		if (strcmp(setting(n, name), r->lost) == 0)
-			upgrade_report_add(n, UPGRADE_MAY_BREAK,
-					   pool_text("the setting %s=%s will be ignored; %s", name,
-						     r->lost, r->instead),
-					   pool_text("run: cairnctl config unset %s", name));
+		if (!r->lost || !has_value(n, name, r->lost))
+			continue;
+		const char *text = pool_text("the setting %s=%s will be ignored; %s", name, r->lost,
+					     r->instead);
+		const char *unset = pool_text("run: cairnctl config unset %s", name);
+
+		if (r->migration)
+			upgrade_report_add(n, UPGRADE_BREAKS, text,
+					   pool_text("%s; then %s", r->migration, unset));
+		else
+			upgrade_report_add(n, UPGRADE_MAY_BREAK, text, unset);
 	}
 }
 
@@ -245,8 +261,7 @@ static void check_announced_hosts(const struct upgrade_node *n)
 {
 	bool has_both = setting(n, "redis.listen")[0] && setting(n, "redis.tls_listen")[0];
 	bool redirects = has_hosted(n) || ask_number(n->settings, "redis.cluster_port") != 0 ||
-			 ask_number(n->settings, "redis.cluster_tls_port") != 0 ||
-			 json_is_true(json_object_get(n->settings, "redis.cluster_mode"));
+			 ask_number(n->settings, "redis.cluster_tls_port") != 0;
 
 	if (has_both && redirects && has_separate_tls_host(n))
 		upgrade_report_add(

@@ -42,11 +42,10 @@ void api_announce_urls(const struct config *c, json_t *status)
 
 static void check_host_lengths(const struct config *c, json_t *list)
 {
-	bool has_plain_cluster = c->redis_cluster_port != 0 || c->redis_cluster_mode;
 	struct gateway_entry entry = { 0 };
 	struct problem p;
 
-	if (!has_plain_cluster || gateway_table_set_hosts(c, &entry))
+	if (c->redis_cluster_port == 0 || gateway_table_set_hosts(c, &entry))
 		return;
 	problem_set(&p, PROBLEM_REDIS_HOSTS_TOO_LONG,
 		    "cluster clients without TLS are sent to the TLS host %s, because the two "

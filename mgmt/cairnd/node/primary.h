@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Elects the *primary* gateway, which holds [redis] address and is the master in cluster mode. The
- * election uses gossip instead of writes. It may briefly yield none or two, which is harmless
- * because every gateway is correct (docs/design/service-addresses.md).
+ * Elects the *primary* gateway, which holds [redis] address. The election uses gossip instead of
+ * writes. It may briefly yield none or two, which is harmless because every gateway is correct
+ * (docs/design/service-addresses.md).
  */
 #ifndef CAIRN_MGMT_CAIRND_NODE_PRIMARY_H
 #define CAIRN_MGMT_CAIRND_NODE_PRIMARY_H

@@ -99,8 +99,7 @@ static bool is_unverifiable(const struct server *s)
 		return false;
 	if (!chosen->is_automatic)
 		return !tls_covers(s->tls.context, chosen->host);
-	if ((!c->redis_cluster_mode && c->redis_cluster_tls_port == 0) ||
-	    !gateway_table_read(c, &table))
+	if (c->redis_cluster_tls_port == 0 || !gateway_table_read(c, &table))
 		return false;
 	return !tls_covers(s->tls.context, table.node[table.own].host);
 }
@@ -279,7 +278,6 @@ static struct settings settings_of(const struct config *c, uint64_t files_max)
 		.query_bytes = c->redis_query_bytes,
 		.output_bytes = c->redis_output_bytes,
 		.memory_bytes = c->redis_memory_bytes,
-		.cluster_mode = c->redis_cluster_mode,
 		.cluster_masters = (uint8_t)c->redis_cluster_masters,
 		.port = c->redis_listen.port,
 	};

@@ -82,8 +82,6 @@ expect "unknown key" 2 'key.toml:12:1: unknown setting "devise" in \[net\] \[CAI
 expect "suggestion" 2 'did you mean "device"?' "$bin/cairn-dataplane" -c "$work/key.toml"
 head -c 4096 /dev/urandom >"$work/noise.toml"
 expect "noise" 2 'CAIRN-000[0-9]' "$bin/cairnd" -c "$work/noise.toml" -n
-settings mode 's/^wal_bytes.*/durability = "memory"/'
-expect "durability" 2 CAIRN-0009 "$bin/cairnd" -c "$work/mode.toml" -n
 
 # Data folders.
 settings bare

@@ -47,7 +47,6 @@ static void takes_defaults(void **state)
 	assert_true(c.cluster_id == 0xc0ffee);
 	assert_true(c.control_socket_mode == 0660);
 	assert_true(c.memory_value_bytes == 256u << 20);
-	assert_int_equal(c.storage_durability, DURABILITY_ALL);
 	assert_int_equal(c.cpu_idle, CONFIG_IDLE_AUTO);
 	assert_int_equal(c.node_count, 1);
 	assert_int_equal(c.ip[0], 0x0a4d0001);
@@ -343,15 +342,12 @@ static const struct {
 	  "f:10:15: \"socket_mode\" = 07777 is out of range: 00 to 0777", NULL },
 	{ BASE "[storage]\nwal_bytes = 8388609\n", PROBLEM_CONFIG_OUT_OF_RANGE,
 	  "f:10:13: \"wal_bytes\" = 8388609 is not a multiple of 4096", NULL },
-	{ BASE "[storage]\ndurability = \"memory\"\n", PROBLEM_CONFIG_NOT_AVAILABLE,
-	  "f:10:14: \"durability\" = \"memory\" is not implemented", "set durability = \"all\"" },
 	{ BASE "[timers]\nretransmit_us = 1000\nreplay_us = 8001\n", PROBLEM_CONFIG_OUT_OF_RANGE,
 	  "f:11:13: \"replay_us\" = 8001 is more than 8 times \"retransmit_us\" = 1000",
 	  "lower replay_us or raise retransmit_us" },
-	{ BASE "[storage]\ndurability = \"fast\"\n", PROBLEM_CONFIG_WRONG_TYPE,
-	  "f:10:14: \"durability\" = \"fast\" is not one of: all", "use one of: all" },
-	{ BASE "[storage]\ndurability = \"quorum\"\n", PROBLEM_CONFIG_NOT_AVAILABLE,
-	  "f:10:14: \"durability\" = \"quorum\" is not implemented", "set durability = \"all\"" },
+	{ BASE "[cpu]\nidle = \"fast\"\n", PROBLEM_CONFIG_WRONG_TYPE,
+	  "f:10:8: \"idle\" = \"fast\" is not one of: adaptive spin auto wait",
+	  "use one of: adaptive spin auto wait" },
 	{ BASE "[cpu]\ncores = [1]\nworkers = 2\n", PROBLEM_CONFIG_CONFLICT,
 	  "f:10:9: \"cores\" lists 1 cores for 2 workers", "list one core per worker, or none" },
 	{ BASE "[cpu]\ncores = [1, 1]\nworkers = 2\n", PROBLEM_CONFIG_CONFLICT,

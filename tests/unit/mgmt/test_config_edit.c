@@ -84,7 +84,9 @@ static void load(const char *text, struct config *c)
 
 static void a_removed_setting_is_ignored_and_can_only_be_unset(void **state)
 {
-	char *text = strdup(BASE "[redis]\nexec = 'atomic'\npipeline = 'by-key'\n");
+	char *text = strdup(BASE
+			    "[storage]\ndurability = 'all'\n[redis]\ncluster_mode = true\n"
+			    "exec = 'atomic'\npipeline = 'by-key'\n");
 	struct problem p;
 	struct config c;
 
@@ -93,7 +95,9 @@ static void a_removed_setting_is_ignored_and_can_only_be_unset(void **state)
 	assert_true(config_edit(&text, "f", "redis.exec", "one-key", &p) < 0);
 	assert_non_null(strstr(p.cure, "is atomic or fails"));
 	assert_int_equal(config_edit(&text, "f", "redis.exec", NULL, &p), 0);
-	assert_string_equal(text, BASE "[redis]\npipeline = 'by-key'\n");
+	assert_int_equal(config_edit(&text, "f", "redis.cluster_mode", NULL, &p), 0);
+	assert_string_equal(text,
+			    BASE "[storage]\ndurability = 'all'\n[redis]\npipeline = 'by-key'\n");
 	free(text);
 }
 

@@ -121,6 +121,20 @@ static void removed_settings(void **state)
 			     (struct example) { "", "'redis.exec': 'atomic'", NULL, NULL }));
 }
 
+static void cluster_mode_needs_a_confirmation(void **state)
+{
+	json_t *report = pool_keep(json_array());
+
+	(void)state;
+	check(report, "node0",
+	      (struct example) { "", "'redis.cluster_mode': false, 'storage.durability': 'all'",
+				 NULL, NULL });
+	assert_int_equal(json_array_size(report), 0);
+	check(report, "node1", (struct example) { "", "'redis.cluster_mode': true", NULL, NULL });
+	assert_non_null(finding_about(report, "redis.cluster_mode=true"));
+	assert_true(upgrade_report_breaks(report));
+}
+
 /* The gateway gives the same response to every command. */
 static void divided_commands(void **state)
 {
@@ -171,7 +185,7 @@ static void listeners_with_different_hosts(void **state)
 {
 	(void)state;
 	assert_true(reports_hosts("10.0.0.1:1", "10.0.0.2:2", CLUSTER));
-	assert_true(reports_hosts("0.0.0.0:1", "10.0.0.2:2", "'redis.cluster_mode': true"));
+	assert_true(reports_hosts("0.0.0.0:1", "10.0.0.2:2", "'redis.cluster_tls_port': 7100"));
 	assert_true(reports_hosts("0.0.0.0:1", "0.0.0.0:2", CLUSTER ", 'redis.tls_announce': 'a'"));
 	assert_false(reports_hosts("10.0.0.1:1", "10.0.0.2:2", "'redis.cluster_port': 0"));
 	assert_false(reports_hosts("10.0.0.1:1", "10.0.0.2:2", CLUSTER ", 'redis.announce': 'a'"));
@@ -229,6 +243,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(loopback_clients_without_a_password),
 		cmocka_unit_test(removed_settings),
+		cmocka_unit_test(cluster_mode_needs_a_confirmation),
 		cmocka_unit_test(divided_commands),
 		cmocka_unit_test(users_of_the_built_in_scripts),
 		cmocka_unit_test(users_of_hosted_databases),

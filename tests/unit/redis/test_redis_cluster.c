@@ -29,9 +29,9 @@ static void open_port(struct rig_client *c, uint32_t gateway, uint32_t share, ui
 static int set_up_ports(void **state)
 {
 	set_up(state);
-	table = (struct gateway_table) { .node = { { 0, 0, GATEWAY_READY, "zero" },
-						   { 0, 0, GATEWAY_READY, "one" },
-						   { 0, 0, GATEWAY_READY, "two" } } };
+	table = (struct gateway_table) { .node = { { { 0 }, GATEWAY_READY, "zero" },
+						   { { 0 }, GATEWAY_READY, "one" },
+						   { { 0 }, GATEWAY_READY, "two" } } };
 	is_table_stale = false;
 	for (uint32_t i = 0; i < SHARES; i++) {
 		table.extra[i] = (struct gateway_extra) { 7000, 7100, SHARES, DATABASE, 0, 0 };

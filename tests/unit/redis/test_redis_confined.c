@@ -204,7 +204,6 @@ static void try_all(const struct route *route, bool has_neighbours, struct buffe
 	set_up(NULL);
 	rig->direct_percent = 100;
 	rig->gateway[0].settings.script_ms = 60000; /* enough under emulation */
-	rig->gateway[0].settings.cluster_mode = true;
 	talk(&a, "acl setuser app >p" RULES "db=1,3;acl setuser other >q" RULES "db=2;auth app p",
 	     "+OK;+OK;+OK");
 	if (has_neighbours)

@@ -187,50 +187,6 @@ static void the_record_of_names_is_bounded(void **state)
 	assert_int_equal(service_names_find(&names, "unknown"), SERVICE_GATEWAY);
 }
 
-static struct gateway_table table = {
-	.node = { { 6379, 6380, GATEWAY_READY, "zero" },
-		  { 6379, 6380, 0, "one" },
-		  { 6379, 6380, GATEWAY_READY | GATEWAY_PRIMARY, "two" } },
-};
-
-static bool read_table(struct gateway *g, struct gateway_table *ret_table)
-{
-	(void)g;
-	*ret_table = table;
-	return true;
-}
-
-static void expect_match(const char *command, const char *pattern)
-{
-	say(&a, command);
-	struct text reply = rig_await(&a);
-
-	if (!text_matches(text_of(pattern), reply))
-		fail_msg("%s: %.*s", command, (int)reply.bytes, (const char *)reply.data);
-}
-
-static void cluster_mode_shows_one_shard(void **state)
-{
-	struct gateway *g = &rig->gateway[0];
-
-	(void)state;
-	expect_match("cluster slots", "-ERR This instance has cluster support disabled*");
-	expect_match("info", "*redis_mode:standalone*cluster_enabled:0*");
-	g->settings.cluster_mode = true;
-	talk(&a, "cluster slots;cluster keyslot foo;cluster keyslot;cluster meet a 1",
-	     "-CLUSTERDOWN;:12182;-ERR;-ERR");
-	g->read_table = read_table;
-	table.written_ns = g->alarms.now_ns;
-	expect_match("info", "*redis_mode:cluster*cluster_enabled:1*");
-	expect_match("cluster info", "*cluster_known_nodes:2*");
-	expect_match("cluster slots", "*:0\r\n:16383*two\r\n:6379*zero\r\n:6379*");
-	expect_match("cluster nodes", "*two:6379@0 master * 0-16383\n*zero:6379@0 myself,slave*");
-	a.connection->is_tls = true;
-	expect_match("cluster shards", "*two*master*tls-port\r\n:6380*zero*replica*");
-	table.written_ns -= GATEWAY_STALE_NS;
-	expect_match("cluster nodes", "*zero:6380@0 myself,master*two:6380@0 slave*");
-}
-
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int main(void)
@@ -242,7 +198,6 @@ int main(void)
 		TEST(only_growth_stops_at_the_margin),
 		TEST(writes_in_flight_share_the_free_space),
 		TEST(a_name_is_claimed_once_the_cluster_accepts_it),
-		TEST(cluster_mode_shows_one_shard),
 		cmocka_unit_test(the_record_of_names_is_bounded),
 	};
 

@@ -8,7 +8,7 @@
 #define AT(field) offsetof(struct settings, field)
 #define MIB(n)	  ((uint64_t)(n) << 20)
 
-enum kind { FIXED, NUMBER, TEXT, FLAG };
+enum kind { FIXED, NUMBER, TEXT };
 
 static const struct setting {
 	const char *name;
@@ -35,7 +35,7 @@ static const struct setting {
 	{ "databases", .fixed = "16" },
 	{ "daemonize", .fixed = "no" },
 	{ "timeout", .fixed = "0" },
-	{ "cluster-enabled", FLAG, .offset = AT(cluster_mode) },
+	{ "cluster-enabled", .fixed = "no" },
 	{ "replicaof", .fixed = "" },
 	{ "slaveof", .fixed = "" },
 	{ "notify-keyspace-events", .fixed = "", .is_hosted = true },
@@ -47,8 +47,6 @@ static struct text value_of(const struct settings *from, const struct setting *s
 
 	if (s->kind == NUMBER)
 		return text_of_integer((int64_t)load_u64(at), buf);
-	if (s->kind == FLAG)
-		return text_of(*at ? "yes" : "no");
 	return text_of(s->kind == TEXT ? (const char *)at : s->fixed);
 }
 

@@ -17,7 +17,6 @@ struct settings {
 	uint64_t timeout_ms, script_ms;
 	uint64_t connections_max, commands_max;
 	uint64_t query_bytes, output_bytes, memory_bytes;
-	bool cluster_mode;
 	uint8_t cluster_masters;
 	uint64_t port;
 	char bind[SETTINGS_TEXT_BYTES];

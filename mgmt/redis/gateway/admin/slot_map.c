@@ -36,33 +36,12 @@ void slot_map_assign(uint8_t nodes, uint32_t count, uint8_t ret_master[SHARE_COU
 	}
 }
 
-/* Return the node's port for the first share, or 0. Cluster ports always have several shares. */
+/* Return the node's port for the first share, or 0. */
 static uint16_t first_port(const struct slot_map *m, uint64_t node)
 {
-	const struct gateway_entry *entry = &m->table.node[node];
 	const struct gateway_extra *extra = &m->table.extra[node];
 
-	if (m->share_count == 1)
-		return m->is_tls ? entry->tls_port : entry->port;
 	return m->is_tls ? extra->cluster_tls_port : extra->cluster_port;
-}
-
-/* A gateway that knows no current primary names itself, which is always correct. */
-static void follow_primary(struct slot_map *m, bool is_current)
-{
-	const struct gateway_table *t = &m->table;
-
-	m->is_tls |= t->node[t->own].port == 0;
-	m->master[0] = (uint8_t)t->own;
-	m->nodes = (uint8_t)(1u << t->own);
-	for (uint8_t n = NODES_MAX; n-- > 0;) {
-		if (!(t->node[n].flags & (GATEWAY_SERVES | GATEWAY_PRIMARY)) ||
-		    first_port(m, n) == 0)
-			continue;
-		m->nodes |= (uint8_t)(1u << n);
-		if (is_current && (t->node[n].flags & GATEWAY_PRIMARY))
-			m->master[0] = n;
-	}
 }
 
 /* While the settings change, the ports of some nodes serve other slots or another database. */
@@ -95,17 +74,13 @@ bool slot_map_read(const struct connection *c, struct slot_map *ret_map)
 	struct gateway *g = c->gateway;
 	struct slot_map *m = ret_map;
 
-	*m = (struct slot_map) { .is_tls = c->is_tls, .share_count = 1 };
+	*m = (struct slot_map) { .is_tls = c->is_tls,
+				 .share_count = g->settings.cluster_masters,
+				 .own_share = c->share.index };
 	if (!g->read_table || !g->read_table(g, &m->table))
 		return false;
 	bool is_current = g->alarms.now_ns < m->table.written_ns + GATEWAY_STALE_NS;
 
-	if (!share_is_partial(&c->share)) {
-		follow_primary(m, is_current);
-		return true;
-	}
-	m->share_count = g->settings.cluster_masters;
-	m->own_share = c->share.index;
 	spread_shares(m, &c->share, is_current);
 	return has_same_shares(m, &c->share, m->table.own);
 }
@@ -120,8 +95,7 @@ struct slot_server slot_map_server(const struct slot_map *m, uint32_t share, uin
 				 .share = (uint8_t)share,
 				 .node = (uint8_t)node };
 
-	snprintf(s.id, sizeof(s.id), "%016" PRIx64 "%08x%016x", m->table.cluster,
-		 m->share_count == 1 ? 0 : share + 1, node);
+	snprintf(s.id, sizeof(s.id), "%016" PRIx64 "%08x%016x", m->table.cluster, share + 1, node);
 	return s;
 }
 

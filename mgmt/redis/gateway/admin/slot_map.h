@@ -3,8 +3,7 @@
  * slot_map.h: the Redis Cluster that a connection's client sees, computed from cairnd's table of
  * gateways (gateway_table.h). Every gateway serves every share, so no safety rule depends on it.
  *
- * On a cluster port, each share (share.h) has one gateway as its master and the others
- * as replicas. In cluster_mode, there is one share, whose master is the primary gateway.
+ * Each share (share.h) has one gateway as its master and the others as replicas.
  */
 #ifndef CAIRN_MGMT_REDIS_GATEWAY_ADMIN_SLOT_MAP_H
 #define CAIRN_MGMT_REDIS_GATEWAY_ADMIN_SLOT_MAP_H
@@ -33,7 +32,7 @@ struct slot_server {
 	uint8_t share, node;
 };
 
-/* Returns false if cairnd has not yet described the connection's listener. */
+/* `c` must be on a cluster port. Returns false if cairnd has not yet described that port. */
 bool slot_map_read(const struct connection *c, struct slot_map *ret_map);
 
 struct slot_server slot_map_server(const struct slot_map *m, uint32_t share, uint32_t node);

@@ -6,7 +6,7 @@
 
 bool slots_is_cluster(const struct connection *c)
 {
-	return share_is_partial(&c->share) || c->gateway->settings.cluster_mode;
+	return share_is_partial(&c->share);
 }
 
 bool slots_require_cluster(struct request *r)

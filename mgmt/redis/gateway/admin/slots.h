@@ -5,7 +5,7 @@
 
 #include "mgmt/redis/gateway/request.h"
 
-/* Return true if the client is on a cluster port, or the gateway is in cluster_mode. */
+/* Return true if the client is on a cluster port. */
 bool slots_is_cluster(const struct connection *c);
 
 /* Likewise, but writes an error reply if it returns false. */
