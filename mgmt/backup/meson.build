@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 # The files and destinations need no cluster, so cairnutil uses them too.
-backup_sources += files('destination/backup_directory.c', 'destination/catalog.c',
+backup_sources += files('destination/catalog.c',
   'destination/moment.c', 'destination/plan.c', 'destination/policy.c', 'destination/remotes.c',
-  'destination/replay.c', 'destination/retention.c', 'destination/source.c', 'destination/store.c',
+  'destination/replay.c', 'destination/source.c', 'destination/store.c',
   'file/age.c', 'file/chain.c', 'file/crypt.c', 'file/format.c', 'file/key_set.c', 'file/merge.c',
   'file/needs.c', 'file/output.c', 'file/versions.c', 'restore/log_end.c', 'take/backup_spool.c',
   'take/recording.c')

@@ -655,9 +655,7 @@ static const struct ctl_command commands[] = {
 	{"backups export", "TO|-", "Write an unencrypted backup of the data to a file",
 	 "The backup is a snapshot of one instant near its end, for which writes pause\n"
 	 "briefly. The file gets its final name only when complete, and never overwrites an\n"
-	 "existing file. A truncated backup is invalid.\n"
-	 "With --keep, each run adds an incremental backup and prints its file name. When\n"
-	 "there are twice N backups, the oldest are merged.",
+	 "existing file. A truncated backup is invalid.",
 	 options_backup, backups_export, 1, 1, CTL_LOOKS},
 	{"backups stop", "", "Remove the backup schedule from all nodes",
 	 NULL, options_backups_stop, backups_stop, 0, 0, CTL_HERE},

@@ -444,7 +444,6 @@ static const struct ctl_option options_elect_show[] = {
 static const struct ctl_option options_backup[] = {
 	OPTIONS_NODES,
 	{"since", "FILE", "make an incremental backup based on FILE", 0},
-	{"keep", "N", "add a backup to the directory TO and keep at least the last N", 0},
 	{"no-snapshot", NULL, "never pause single-key writes; keeps transactions whole", 0},
 	{"numbered", NULL, "for backups run: let deltas continue from this backup", 0},
 	{"rate", "SIZE", "bytes per second; 0 means unlimited (default 16MiB)", 0},

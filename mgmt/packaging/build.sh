@@ -87,10 +87,7 @@ cairn ($version) unstable; urgency=medium
 
  -- Cairn maintainers <cairn@example.org>  $(date -u -R -d "@$SOURCE_DATE_EPOCH")
 END
-units=debian/tmp/usr/lib/systemd/system
-mv $units/cairn.service debian/
-mv $units/cairn-backup.service debian/cairn-tools.cairn-backup.service
-mv $units/cairn-backup.timer debian/cairn-tools.cairn-backup.timer
+mv debian/tmp/usr/lib/systemd/system/cairn.service debian/
 cp -R "$root/docs" "$root"/dataplane/client/examples/*.c .
 for list in debian/*.install; do
 	copyrights "$list"
@@ -112,9 +109,6 @@ dh_installexamples -p libcairn-dev example*.c
 dh_installchangelogs -X CHANGELOG.md # the manual links to it under this name
 dh_installsysusers
 dh_installsystemd
-# Whoever wants it switches it on; an upgrade leaves it as it is.
-dh_installsystemd -p cairn-tools --name=cairn-backup --no-enable --no-start \
-	--no-stop-on-upgrade
 dh_link
 dh_missing --fail-missing
 dh_strip

@@ -82,8 +82,6 @@ product += custom_target('configuration-manual', input: example, output: 'cairn-
     'configuration of a Cairn node, /etc/cairn/node.toml', '@INPUT@'])
 
 units_dir = get_option('prefix') / 'lib' / 'systemd' / 'system'
-foreach unit : ['cairn.service', 'cairn-backup.service']
-  configure_file(input: unit + '.in', output: unit, install: true, install_dir: units_dir,
-    configuration: {'bindir': bindir, 'sysconfdir': get_option('prefix') / get_option('sysconfdir')})
-endforeach
-install_data('cairn-backup.timer', install_dir: units_dir)
+configure_file(input: 'cairn.service.in', output: 'cairn.service', install: true,
+  install_dir: units_dir,
+  configuration: {'bindir': bindir, 'sysconfdir': get_option('prefix') / get_option('sysconfdir')})

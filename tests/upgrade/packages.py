@@ -164,18 +164,6 @@ def spare(machine, packages):
     install(machine, packages, "cairn-tools", "cairn")
 
 
-def nightly(machine, count):
-    """The timer is there, and what it starts does what backup.conf says."""
-    with open(machine.path("/etc/cairn/backup.conf"), "w") as f:
-        f.write('KEEP=2\nTHEN=cp -r "$FOLDER" /root/far\n')
-    machine.do("systemctl", "enable", "--now", "cairn-backup.timer")
-    expect("cairn-backup.service" in machine.do("systemctl", "list-timers"), "the timer is set")
-    machine.do("systemctl", "disable", "--now", "cairn-backup.timer")
-    machine.do("systemctl", "start", "cairn-backup.service")
-    found = json.loads(machine.do("cairnutil", "verify", "--restore", "-o", "json", "/root/far"))
-    expect(found["values"] >= count, f"the copy has all: {found}")
-
-
 def remove(machine, packages):
     """Configuration and data outlive the package, data its purge, too."""
     machine.do("dpkg", "-r", "cairn")
@@ -185,8 +173,7 @@ def remove(machine, packages):
     healthy([machine])
     machine.do("dpkg", "-P", "cairn")
     expect(not nodes(machine), "nothing runs any more")
-    expect(os.listdir(machine.path("/etc/cairn")) == ["backup.conf"],
-           "the configuration is gone, but for that of the backups")
+    expect(not os.path.exists(machine.path("/etc/cairn")), "the configuration is gone")
     machine.do("cairnutil", "verify", "--data", "/var/lib/cairn")
 
 
@@ -281,7 +268,6 @@ def test(build, folder, machines, new):
     replace(machines[1], machines[0], new)
     whole(machines[1], records, (0, 1, 3), ("--host", "root@node3"))
     note("a lost machine was replaced")
-    nightly(new, len(records))
     remove(new, packages)
     note("removed and purged")
 

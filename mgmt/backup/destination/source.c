@@ -14,12 +14,12 @@
 #include "dataplane/client/core/watch/watch_cut.h"
 #include "mgmt/backup/destination/moment.h"
 #include "mgmt/backup/destination/replay.h"
-#include "mgmt/backup/destination/retention.h"
 #include "mgmt/backup/file/crypt.h"
 #include "mgmt/common/error_id.h"
 #include "mgmt/os/quote.h"
 #include "replication/core/time_units.h"
 
+#define KEPT_PATTERN  "*Z.kept" /* the stored name of the last backup before a loss of keys */
 #define TIME(ms)      backup_moment_text(ms, (char[BACKUP_MOMENT_BYTES]) { 0 })
 #define PATH(f, file) backup_store_path(&(f)->store, (file)->name, (char[PATH_MAX]) { 0 })
 
@@ -592,6 +592,34 @@ static int check_directory(const struct backup_chain *c, struct feedback *o)
 	return CTL_EXIT_OK;
 }
 
+static uint64_t key_count(const struct backup_link *link)
+{
+	uint64_t records = link->end.values + link->end.unchanged;
+
+	return records - min_u64(records, link->end.corrected);
+}
+
+/*
+ * For a chain opened from a directory, returns a much larger backup there which suggests that the
+ * newest one was taken after the data had been lost, or NULL.
+ */
+static const char *find_before_loss(const struct backup_chain *c)
+{
+	const struct backup_link *newest = backup_chain_newest(c), *found = NULL;
+
+	for (uint32_t i = 0; c->directory && i < c->link_count; i++) {
+		const struct backup_link *link = &c->link[i];
+		bool is_suspect = fnmatch(KEPT_PATTERN, link->path, 0) == 0 ||
+				  link->head.cluster != newest->head.cluster ||
+				  key_count(newest) == 0;
+
+		if (is_suspect && key_count(link) > 2 * key_count(newest) &&
+		    (!found || link->head.begun_ms > found->head.begun_ms))
+			found = link;
+	}
+	return found ? found->path : NULL;
+}
+
 int backup_source_open(struct backup_chain *c, const char *const *names, uint32_t count, int fd,
 		       bool accepts_loss, struct feedback *o)
 {
@@ -600,18 +628,18 @@ int backup_source_open(struct backup_chain *c, const char *const *names, uint32_
 	if (rc)
 		return backup_source_fail(c, rc, o);
 	const struct backup_link *newest = backup_chain_newest(c);
+	const char *before_loss = find_before_loss(c);
 
-	if (backup_before_loss(c) && !accepts_loss)
+	if (before_loss && !accepts_loss)
 		return feedback_fail(o, CTL_EXIT_USAGE, ERROR_BACKUP_CHAIN_BROKEN,
 				     "specify the file to restore instead of the directory",
 				     "the newest backup, '%s', has far fewer keys than '%s' and "
 				     "may have been taken after the data was lost",
-				     newest->path, backup_before_loss(c));
+				     newest->path, before_loss);
 	if (c->directory && (rc = check_directory(c, o)) != CTL_EXIT_OK)
 		return rc;
-	if (backup_before_loss(c))
-		feedback_warn(o, "'%s' has far more keys than the newest backup",
-			      backup_before_loss(c));
+	if (before_loss)
+		feedback_warn(o, "'%s' has far more keys than the newest backup", before_loss);
 	if (c->count > 1)
 		feedback_note(o, "using '%s' and %u earlier backups in its chain", newest->path,
 			      c->count - 1);

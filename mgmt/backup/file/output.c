@@ -109,13 +109,6 @@ int backup_output_open(struct backup_output *o, const char *path)
 	return rc;
 }
 
-int backup_output_rename(const char *from, const char *to)
-{
-	int rc = file_rename_exclusive(from, to);
-
-	return rc ? rc : file_sync_parent(to);
-}
-
 static int sync_file(struct backup_output *o)
 {
 	return fflush(o->file) != 0 || fsync(fileno(o->file)) < 0 ? -errno : 0;
@@ -142,18 +135,6 @@ int backup_output_keep(struct backup_output *o)
 	memcpy(o->path, path, PATH_MAX);
 	rc = file_sync_parent(path);
 	return rc ? rc : other ? -EEXIST : 0;
-}
-
-int backup_output_replace(struct backup_output *o, const char *path)
-{
-	int rc = sync_file(o);
-
-	if (!rc && rename(o->part, path) < 0)
-		rc = -errno;
-	if (rc)
-		return rc;
-	o->part[0] = '\0';
-	return file_sync_parent(path);
 }
 
 void backup_output_close(struct backup_output *o)

@@ -23,17 +23,12 @@ struct backup_output {
 int backup_output_open(struct backup_output *o, const char *path);
 
 /*
- * Sync the file and rename it. Both return 0 or a negative errno. backup_output_keep() never
- * overwrites: if the name was taken meanwhile, it chooses another, stores that in o->path and
- * returns -EEXIST. backup_output_replace() atomically replaces `path`.
+ * Sync the file and rename it. Returns 0 or a negative errno. It never overwrites: if the name was
+ * taken meanwhile, it chooses another, stores that in o->path and returns -EEXIST.
  */
 int backup_output_keep(struct backup_output *o);
-int backup_output_replace(struct backup_output *o, const char *path);
 
 /* Close the file, and delete it unless it has been renamed. */
 void backup_output_close(struct backup_output *o);
-
-/* Rename a file durably. Returns 0 or a negative errno; -EEXIST if `to` exists. */
-int backup_output_rename(const char *from, const char *to);
 
 #endif

@@ -1,12 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* `backups export`, which writes an unencrypted backup to a file, a directory or a pipe. */
+/* `backups export`, which writes an unencrypted backup to a file or a pipe. */
 #include <errno.h>
 #include <inttypes.h>
 #include <libgen.h>
 #include <signal.h>
 #include <unistd.h>
 
-#include "mgmt/backup/destination/backup_directory.h"
 #include "mgmt/backup/file/output.h"
 #include "mgmt/backup/take/backup_take.h"
 #include "mgmt/cairnctl/backups/backups_priv.h"
@@ -124,39 +123,14 @@ static int export(struct backup_take_options o, const char *path, const char *si
 	return CTL_EXIT_OK;
 }
 
-static int export_next(const struct ctl_call *call, const struct backup_take_options *o,
-		       uint64_t keep, bool *ret_is_snapshot)
-{
-	const char *directory = call->argument[0];
-	char path[PATH_MAX], since[PATH_MAX];
-
-	if (args_option(call, "since") || strcmp(directory, "-") == 0)
-		return output_fail(
-			CTL_EXIT_USAGE, ERROR_KEEP_INVALID,
-			"use cairnctl backups export --keep N DIRECTORY, which chooses the base "
-			"automatically",
-			"--keep requires a directory and cannot be combined with --since");
-	int rc = backup_directory_next(directory, path, since, output_feedback());
-
-	if (!rc)
-		rc = export(*o, path, *since ? since : NULL, ret_is_snapshot);
-	if (rc)
-		return rc;
-	puts(path);
-	rc = output_flush();
-	return rc ? rc : backup_directory_prune(directory, path, keep, output_feedback());
-}
-
 int backups_export(const struct ctl_call *call)
 {
 	struct kv_pipe pipe = { .window = BACKUP_TAKE_WINDOW, .record_ns = KV_BACKUP_PATIENCE_NS };
-	uint64_t rate = BACKUP_TAKE_RATE, keep = 0;
+	uint64_t rate = BACKUP_TAKE_RATE;
 	struct kv_target watch = { 0 };
 	bool is_snapshot = false;
 	int rc = args_bytes(call, "rate", (struct ctl_range) { 0, 1ull << 40 }, &rate);
 
-	if (!rc)
-		rc = args_number(call, "keep", (struct ctl_range) { 1, 10000 }, &keep);
 	if (!rc)
 		rc = kv_pipe_options(&pipe, call);
 	if (!rc)
@@ -174,8 +148,7 @@ int backups_export(const struct ctl_call *call)
 					       .show_progress = backups_show_progress };
 
 	if (!rc)
-		rc = keep ? export_next(call, &o, keep, &is_snapshot)
-			  : export(o, call->argument[0], args_option(call, "since"), &is_snapshot);
+		rc = export(o, call->argument[0], args_option(call, "since"), &is_snapshot);
 	backup_output_close(&output);
 	if (!rc && !call->read_only) /* resets the node's metric, which a viewer must not */
 		ask_notify(call, pool_text(CTL_PATH_BACKUP "?cluster=%" PRIx64,

@@ -126,6 +126,13 @@ static int inspect_server(struct installer *i, const json_t *files)
 			CTL_EXIT_CONFLICT, ERROR_UPGRADE_UNSUITABLE, "upgrade its binaries by hand",
 			"%s does not have the package " NODE_PACKAGE "; nothing was changed",
 			i->host.name);
+	if (find_fact(facts, "timer"))
+		return output_fail(CTL_EXIT_CONFLICT, ERROR_UPGRADE_UNSUITABLE,
+				   "replace the timer with cairnctl backups schedule, then run "
+				   "there: systemctl disable --now cairn-backup.timer",
+				   "%s takes backups with cairn-backup.timer, which this release "
+				   "does not have; nothing was changed",
+				   i->host.name);
 	const json_t *suitable = find_files(files, facts, format, NULL);
 
 	json_array_foreach(suitable, k, file)

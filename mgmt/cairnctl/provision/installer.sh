@@ -56,6 +56,7 @@ inspect) echo; packages 2> /dev/null
 	echo "architecture $(dpkg --print-architecture 2> /dev/null || uname -m)"
 	[ ! -e $dir/begun ] || echo 'begun yes'
 	[ ! -e /etc/cairn/node.toml ] || echo 'configured yes'
+	! systemctl --quiet is-enabled cairn-backup.timer 2> /dev/null || echo 'timer yes'
 	! cairnd=$(command -v cairnd) || echo 'present yes'
 	[ "$(main)" = 0 ] || [ "/proc/$(main)/exe" -ef "$cairnd" ] || echo 'stale yes' ;;
 upload) mkdir -p $dir && cd $dir && receive "$1" > /dev/null ;;

@@ -285,6 +285,18 @@ static void check_latest_backup(const struct upgrade_node *n)
 			"run cairnctl backups take under a lighter write load");
 }
 
+/* The timer or a cron job may run on any machine, but every backup is reported to the nodes. */
+static void check_unscheduled_backups(const struct upgrade_node *n)
+{
+	if (json_object_get(n->status, CTL_FIELD_BACKUP_AGE) &&
+	    !json_object_get(n->status, BACKUP_SCHEDULE_FIELD))
+		upgrade_report_add(n, UPGRADE_MAY_BREAK,
+				   "the cluster has been backed up without a schedule, but "
+				   "cairn-backup.timer and backups export --keep will not exist",
+				   "if you use either, replace it with cairnctl backups schedule, "
+				   "or with cairnctl backups take DESTINATION --keep N");
+}
+
 static void check_key_file(const struct upgrade_node *n)
 {
 	bool is_local = string_starts_with(setting(n, "net.address"), "127.") ||
@@ -305,10 +317,11 @@ static const struct {
 	const char *release; /* the first with the change, without its patch level */
 	void (*run)(const struct upgrade_node *n);
 } checks[] = {
-	{ "0.8", check_removed_settings },   { "0.8", check_divided_commands },
-	{ "0.8", check_loopback_passwords }, { "0.8", check_script_users },
-	{ "0.8", check_confined_users },     { "0.8", check_announced_hosts },
-	{ "0.8", check_latest_backup },	     { "0.8", check_key_file },
+	{ "0.8", check_removed_settings },    { "0.8", check_divided_commands },
+	{ "0.8", check_loopback_passwords },  { "0.8", check_script_users },
+	{ "0.8", check_confined_users },      { "0.8", check_announced_hosts },
+	{ "0.8", check_latest_backup },	      { "0.8", check_key_file },
+	{ "0.8", check_unscheduled_backups },
 };
 
 void upgrade_checks_run(const struct upgrade_node *n)

@@ -34,6 +34,13 @@ client library. The service starts only if /etc/cairn/node.toml exists.
 %install
 cp -al %{cairn_work}/root/. %{buildroot}
 
+%pre
+if systemctl --quiet is-enabled cairn-backup.timer 2> /dev/null; then
+	echo "cairn-backup.timer is enabled, but this release does not have it. Replace it with" \
+		"cairnctl backups schedule, then run: systemctl disable --now cairn-backup.timer" >&2
+	exit 1
+fi
+
 %post
 systemd-sysusers /usr/lib/sysusers.d/cairn.conf || :
 [ "$1" != 1 ] || systemctl --quiet --no-reload enable cairn.service || :
@@ -48,8 +55,8 @@ fi
 
 %preun
 if [ "$1" = 0 ]; then
-	[ ! -d /run/systemd/system ] || systemctl stop cairn.service cairn-backup.timer || :
-	systemctl --quiet --no-reload disable cairn.service cairn-backup.timer || :
+	[ ! -d /run/systemd/system ] || systemctl stop cairn.service || :
+	systemctl --quiet --no-reload disable cairn.service || :
 fi
 
 %postun

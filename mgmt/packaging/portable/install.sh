@@ -42,6 +42,10 @@ install_all() {
 	[ ! -e /usr/bin/cairnd ] || fail "/usr/bin/cairnd exists. Remove the package cairn first."
 	"$archive/bin/cairnd" --version ||
 		fail "the programs do not run. They need glibc 2.34 and a build for $(uname -m)."
+	! systemctl --quiet is-enabled cairn-backup.timer 2> /dev/null ||
+		fail "cairn-backup.timer is enabled, but this release does not have it." \
+			"Replace it with cairnctl backups schedule, then run:" \
+			"systemctl disable --now cairn-backup.timer"
 	[ -e $prefix/$list ] && action=try-restart || action=restart
 	copy_files
 	ldconfig
@@ -56,8 +60,8 @@ install_all() {
 remove_all() {
 	[ -e $prefix/$list ] || fail "the archive is not installed in $prefix."
 	if [ -e $prefix/lib/systemd/system/cairn.service ]; then
-		if_booted stop cairn.service cairn-backup.timer
-		systemctl --quiet --no-reload disable cairn.service cairn-backup.timer
+		if_booted stop cairn.service
+		systemctl --quiet --no-reload disable cairn.service
 	fi
 	delete < $prefix/$list
 	rm -f /etc/cairn/example.toml

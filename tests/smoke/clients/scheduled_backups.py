@@ -14,11 +14,9 @@ from pathlib import Path
 sys.path.insert(1, str(Path(__file__).resolve().parents[2]))
 from harness.lab import Lab, expect, main, note, until
 
-NIGHTS, KEEP = 5, 2
+NIGHTS = 3
 RECORDS = 3000
 TIMEOUT = "--timeout", "300ms"
-UNIT = os.path.join(os.path.dirname(os.path.abspath(__file__)),
-                    "../../../mgmt/packaging/cairn-backup.service.in")
 
 
 def util(lab, *args, code=0):
@@ -119,52 +117,33 @@ def name_conflict(lab):
 
 
 def nights(lab):
-    """Each backup is incremental. The oldest are merged, and the newest are kept."""
-    directory, names = lab.path("nights"), []
+    """Each backup is incremental to the previous one."""
+    directory, since = lab.path("nights"), ()
     os.mkdir(directory)
-    lab.error("CAIRN-0432", 1, "backup", lab.path("none"), "--keep", KEEP)
-    with open(os.path.join(directory, "cairn-2001-01-01T000000Z.partial"), "w") as f:
-        f.write("CAIRNBAK")
     for night in range(1, NIGHTS + 1):
+        path = os.path.join(directory, str(night))
         lab.ctl("kv", "put", "night", night, code=0)
-        result = lab.ctl("backup", directory, "--keep", KEEP, code=0)
+        result = lab.ctl("backups", "export", path, *since, code=0)
         expect((night == 1) == (" 0 unchanged" in result.err), str(result))
-        names.append(os.path.basename(result.out.strip()))
-        present = sorted(os.listdir(directory))
-        expect(min(night, KEEP) <= len(present) < 2 * KEEP and present == names[-len(present):],
-               f"night {night}: {present} of {names}")
+        since = "--since", path
     text = util(lab, "verify", "--restore", directory)
     expect(f"restores {RECORDS + 1} values" in text, text)
     os.mkdir(lab.path("alone"))
-    util(lab, "join", lab.path("alone", "joined"), os.path.join(directory, names[-1]))
+    util(lab, "join", lab.path("alone", "joined"), path)
     text = util(lab, "verify", "--restore", lab.path("alone", "joined"))
     expect(f"restores {RECORDS + 1} values" in text, f"the merged backup is incomplete: {text}")
     return directory
 
 
-def timer(lab, directory):
-    """Run the job of the packages' timer, with an operator's command."""
-    offsite = lab.path("far")
-    os.mkdir(offsite)
-    env = dict(lab.env, FOLDER=directory, KEEP=str(KEEP), THEN=f'cp "$FOLDER"/* {offsite}')
-    with open(UNIT) as f:
-        commands = [line.partition("=")[2].split() for line in f if line.startswith("ExecStart=")]
-    for command in commands:
-        words = [env.get(word.strip("${}"), word) for word in command]
-        words[0] = words[0].replace("@bindir@", lab.bin)
-        subprocess.run(words, env=env, check=True, timeout=60)
-    util(lab, "verify", "--restore", offsite)
-
-
 def damaged(lab, directory):
-    """The next backup is a full one, and can be restored."""
+    """A damaged chain fails verification. Returns a new full backup."""
     with open(os.path.join(directory, sorted(os.listdir(directory))[-2]), "r+b") as f:
         f.seek(200)
         f.write(b"damaged")
     util(lab, "verify", "--restore", directory, code=1)
-    result = lab.ctl("backup", directory, "--keep", 10, code=0)
-    expect(" 0 unchanged" in result.err and "taking a full backup" in result.err, str(result))
-    return result.out.strip()
+    newest = os.path.join(directory, "full")
+    lab.ctl("backups", "export", newest, code=0)
+    return newest
 
 
 def restore_with_writers(lab, directory, newest):
@@ -245,8 +224,6 @@ def test(build, _):
             case(lab)
         note("nights")
         directory = nights(lab)
-        note("timer")
-        timer(lab, directory)
         note("restore with writers")
         newest = damaged(lab, directory)
         restore_with_writers(lab, directory, newest)

@@ -247,7 +247,7 @@ def check_rehearsal(desk, production):
     with desk.cluster(DEFAULT_LAB, "--for-backup", desk.path("monday")):
         check_ambiguous(desk, "the lab in", "'production'")
         check_overridden(desk, "the lab in")
-        desk.error("CAIRN-0530", 2, "backup", "--keep", 1, desk.tmp)
+        desk.error("CAIRN-0530", 2, "backups", "take", desk.tmp, "--keep", 1)
         desk.error("CAIRN-0530", 6, "restore", desk.path("monday"), env=env)
         desk.ctl("restore", desk.path("monday"), "--context", "lab", env=env, code=0)
         for typed, code, found in (b"no\n", 2, 0), (b"yes\n", 0, 3):

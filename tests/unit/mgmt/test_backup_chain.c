@@ -17,7 +17,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "mgmt/backup/destination/retention.h"
+#include "mgmt/backup/destination/source.h"
 #include "mgmt/backup/file/chain.h"
 #include "mgmt/backup/file/output.h"
 #include "replication/core/base.h"
@@ -404,133 +404,40 @@ static void largest_values_come_first(void **state)
 	backup_chain_close(&c);
 }
 
-static struct backup_retention report;
-
-static const char *scheduled_name(uint32_t day, const char *suffix)
-{
-	static char name[64];
-
-	snprintf(name, sizeof(name), "./cairn-2030-01-%02uT000000Z%s", day, suffix);
-	return name;
-}
-
-/* Take a scheduled backup with --keep 2, with keys that night() does not use. */
-static int scheduled(uint32_t day, uint64_t cluster, uint32_t keys, uint64_t version)
+static void write_keys(const char *name, uint64_t cluster, uint64_t day, uint32_t keys)
 {
 	struct backup_writer w;
 	char key[32];
 
-	begin(&w, scheduled_name(day, ""), (struct backup_head) { .cluster = cluster, .id = day });
+	begin(&w, name, (struct backup_head) { .cluster = cluster, .id = day });
 	for (uint32_t i = 0; i < keys; i++) {
-		snprintf(key, sizeof(key), "new%u", i);
-		put(&w, key, version, "v", NULL);
+		snprintf(key, sizeof(key), "key%u", i);
+		put(&w, key, day, "v", NULL);
 	}
 	end(&w);
-	return backup_prune(".", scheduled_name(day, ""), 2, &report);
 }
 
-static void three_scheduled_nights(void)
-{
-	char name[16];
-
-	for (uint32_t day = 1; day <= 3; day++) {
-		night(day);
-		snprintf(name, sizeof(name), "night%u", day);
-		assert_int_equal(rename(name, scheduled_name(day, "")), 0);
-	}
-}
-
-static uint32_t count_scheduled(const char *suffix)
-{
-	uint32_t count = 0;
-
-	for (uint32_t day = 1; day <= 31; day++)
-		count += access(scheduled_name(day, suffix), F_OK) == 0;
-	return count;
-}
-
-static void retention_spares_other_clusters(void **state)
-{
-	(void)state;
-	three_scheduled_nights();
-	for (uint32_t day = 4; day <= 11; day++)
-		assert_int_equal(scheduled(day, 8, 50, day), 0);
-	assert_int_equal(report.foreign, 3);
-	assert_int_equal(count_scheduled(""), 3 + 2);
-	assert_int_equal(count_scheduled(".kept"), 0);
-	expect_night((const char *[]) { scheduled_name(3, "") }, 1, 3);
-}
-
-/* The cluster is recreated with the same ID, and clients write `keys` new keys to it. */
-static void recreate_cluster(uint32_t keys)
-{
-	three_scheduled_nights();
-	assert_int_equal(scheduled(4, 7, keys, 4), 0);
-	assert_string_equal(report.before_loss, scheduled_name(3, ".kept"));
-	for (uint32_t day = 5; day <= 12; day++)
-		assert_int_equal(scheduled(day, 7, keys, day), 0);
-	assert_int_equal(count_scheduled(""), 3);
-	assert_int_equal(report.kept, 1);
-	expect_night((const char *[]) { scheduled_name(3, ".kept") }, 1, 3);
-}
-
-static void retention_survives_an_empty_cluster(void **state)
+static bool suspects_loss(void)
 {
 	struct backup_chain c = { 0 };
+	struct feedback o = { 0 };
+	int rc = backup_source_open(&c, (const char *[]) { "." }, 1, -1, false, &o);
 
-	(void)state;
-	recreate_cluster(0);
-	assert_int_equal(backup_chain_open(&c, (const char *[]) { "." }, 1, -1), 0);
-	assert_string_equal(backup_before_loss(&c), scheduled_name(3, ".kept"));
 	backup_chain_close(&c);
+	return rc != CTL_EXIT_OK && strstr(o.failure.text, "far fewer keys");
 }
 
-static void retention_survives_a_refilled_cluster(void **state)
+static void a_backup_after_a_loss_is_not_chosen(void **state)
 {
 	(void)state;
-	recreate_cluster(50);
-}
-
-static void retention_notices_lower_versions(void **state)
-{
-	(void)state;
-	assert_int_equal(scheduled(1, 7, 50, 9), 0);
-	assert_int_equal(scheduled(2, 7, 50, 1), 0);
-	assert_int_equal(count_scheduled(".kept"), 1);
-}
-
-static void retention_ignores_expired_keys(void **state)
-{
-	const struct backup_record lock = { .kind = BACKUP_VALUE,
-					    .key = (const uint8_t *)"l",
-					    .key_bytes = 1,
-					    .version = 1,
-					    .value_crc = crc32c("", 0),
-					    .expires_ms = 1 };
-	struct backup_writer w;
-
-	(void)state;
-	begin(&w, scheduled_name(1, ""), (struct backup_head) { .cluster = 7, .id = 1 });
-	assert_int_equal(backup_add(&w, &lock), 0);
-	end(&w);
-	assert_int_equal(scheduled(2, 7, 0, 1), 0);
-	assert_int_equal(count_scheduled(".kept"), 0);
-}
-
-static void retention_verifies_before_deleting(void **state)
-{
-	FILE *f;
-
-	(void)state;
-	for (uint32_t day = 1; day <= 3; day++)
-		assert_int_equal(scheduled(day, 7, 50, day), 0);
-	f = fopen(scheduled_name(3, ""), "r+");
-	assert_non_null(f);
-	assert_int_equal(fseek(f, 200, SEEK_SET), 0);
-	fputs("damage", f);
-	fclose(f);
-	assert_int_equal(scheduled(4, 7, 50, 4), -EBADMSG);
-	assert_int_equal(count_scheduled(""), 4);
+	write_keys("first", 7, 1, 50);
+	write_keys("second", 7, 2, 5);
+	assert_false(suspects_loss());
+	assert_int_equal(rename("first", "cairn-2030-01-01T000000Z.kept"), 0);
+	assert_true(suspects_loss());
+	assert_int_equal(rename("cairn-2030-01-01T000000Z.kept", "first"), 0);
+	write_keys("third", 7, 3, 0);
+	assert_true(suspects_loss());
 }
 
 int main(void)
@@ -540,9 +447,7 @@ int main(void)
 		cmocka_unit_test_setup_teardown(corrections_cancel_earlier_records, enter_dir,
 						leave_dir),
 		cmocka_unit_test_setup_teardown(largest_values_come_first, enter_dir, leave_dir),
-		cmocka_unit_test_setup_teardown(retention_notices_lower_versions, enter_dir,
-						leave_dir),
-		cmocka_unit_test_setup_teardown(retention_ignores_expired_keys, enter_dir,
+		cmocka_unit_test_setup_teardown(a_backup_after_a_loss_is_not_chosen, enter_dir,
 						leave_dir),
 		cmocka_unit_test_setup_teardown(joined, enter_dir, leave_dir),
 		cmocka_unit_test_setup_teardown(another_cluster, enter_dir, leave_dir),
@@ -551,14 +456,6 @@ int main(void)
 		cmocka_unit_test_setup_teardown(one_at_a_time, enter_dir, leave_dir),
 		cmocka_unit_test_setup_teardown(existing_files_are_kept, enter_dir, leave_dir),
 		cmocka_unit_test_setup_teardown(interrupted, enter_dir, leave_dir),
-		cmocka_unit_test_setup_teardown(retention_spares_other_clusters, enter_dir,
-						leave_dir),
-		cmocka_unit_test_setup_teardown(retention_survives_an_empty_cluster, enter_dir,
-						leave_dir),
-		cmocka_unit_test_setup_teardown(retention_survives_a_refilled_cluster, enter_dir,
-						leave_dir),
-		cmocka_unit_test_setup_teardown(retention_verifies_before_deleting, enter_dir,
-						leave_dir),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

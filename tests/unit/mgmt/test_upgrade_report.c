@@ -208,6 +208,20 @@ static void a_backup_that_needs_until(void **state)
 	}
 }
 
+static bool reports_timer(const char *status)
+{
+	return reports("cairn-backup.timer", (struct example) { .status = status, .settings = "" });
+}
+
+static void backups_without_a_schedule(void **state)
+{
+	(void)state;
+	assert_true(reports_timer("'" CTL_FIELD_BACKUP_AGE "': 60"));
+	assert_false(
+		reports_timer("'" CTL_FIELD_BACKUP_AGE "': 60, '" BACKUP_SCHEDULE_FIELD "': {}"));
+	assert_false(reports_timer(""));
+}
+
 static bool reports_key_file(const char *settings)
 {
 	return reports("no key file", (struct example) { .status = "", .settings = settings });
@@ -243,6 +257,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(loopback_clients_without_a_password),
 		cmocka_unit_test(removed_settings),
+		cmocka_unit_test(backups_without_a_schedule),
 		cmocka_unit_test(cluster_mode_needs_a_confirmation),
 		cmocka_unit_test(divided_commands),
 		cmocka_unit_test(users_of_the_built_in_scripts),
