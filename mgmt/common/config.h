@@ -196,6 +196,9 @@ const char *config_key_name(uint32_t index, char out[64]);
 const char *config_key_value(const struct config *c, uint32_t index, char *out, size_t bytes);
 bool config_key_is_default(const struct config *c, uint32_t index);
 
+/* Returns true if the file omits the setting that `field`, a member of `c`, holds. */
+bool config_is_default(const struct config *c, const void *field);
+
 /* config_has_redis: it wants a gateway. config_same_redis: both say the same in [redis]. */
 bool config_has_redis(const struct config *c);
 bool config_same_redis(const struct config *a, const struct config *b);

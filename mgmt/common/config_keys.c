@@ -159,10 +159,11 @@ const struct config_key config_keys[] = {
 	  .help = "Size of each worker's log file, a multiple of 4096. The recommended total\n"
 		  "across all workers is four times [memory] value_bytes. If you raise this\n"
 		  "value, the file grows at the next start. It never shrinks." },
-	{ "storage", "spill", CONFIG_FLAG, AT(storage_spill), .value = "false",
+	{ "storage", "spill", CONFIG_FLAG, AT(storage_spill), .value = "true",
 	  .help = "Keep the snapshots of hosted databases in spill files instead of memory. Each\n"
 		  "worker's file takes half the size of its log. Use the same value on all nodes.\n"
-		  "cairnctl cluster create enables this if the disks have the space." },
+		  "Unless this is set explicitly, a node creates the files only if the disk then\n"
+		  "still has space for a second set of logs." },
 	{ "storage", "batch_interval_us", CONFIG_NUMBER, AT(storage_batch_interval_us), .max = 5000,
 	  .value = "0",
 	  .help = "Minimum time between a worker's log writes, unless a batch is full. It reduces\n"
@@ -352,6 +353,16 @@ const struct config_key config_keys[] = {
 const uint32_t config_keys_count = ARRAY_LEN(config_keys);
 
 _Static_assert(ARRAY_LEN(config_keys) <= CONFIG_KEYS_MAX, "room for every key's origin");
+
+bool config_is_default(const struct config *c, const void *field)
+{
+	uint32_t i = 0;
+
+	while (i < config_keys_count && (const char *)c + config_keys[i].offset != field)
+		i++;
+	must(i < config_keys_count);
+	return config_key_is_default(c, i);
+}
 
 bool config_has_redis(const struct config *c)
 {

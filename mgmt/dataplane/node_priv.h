@@ -92,6 +92,7 @@ struct node {
 	struct membership_state first; /* of founding nodes */
 	uint64_t locked_ns;	       /* no earlier process of this node has run since then */
 	bool has_equal_stores;	       /* see node_memory_equalize */
+	bool spills;		       /* see node_spill_prepare */
 	bool net_started;
 	atomic_bool memory_huge; /* any worker may clear it */
 	bool has_local;		 /* the port has a netdev for programs of this machine */
@@ -342,8 +343,8 @@ uint64_t node_workers_least_bytes(const struct node_worker *w);
 
 /* ---- node_spill.c ---------------------------------------------------------------------------- */
 
-/* Call before the workers start. */
-void node_spill_remove_unused(const struct node *node);
+/* Decides whether the node spills, and removes unused files. Call it before the workers start. */
+void node_spill_prepare(struct node *node);
 
 /* Adds the worker's spill file, if it has one, to `config`. Returns 0, or -EINVAL and w->problem.
  */

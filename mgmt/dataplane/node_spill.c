@@ -4,6 +4,7 @@
 #include <fcntl.h>
 #include <stdio.h>
 #include <sys/stat.h>
+#include <sys/statvfs.h>
 #include <unistd.h>
 
 #include "mgmt/common/ctl_proto.h"
@@ -20,10 +21,42 @@ static const char *path_of(const struct node *node, uint32_t worker, char out[PA
 	return out;
 }
 
-void node_spill_remove_unused(const struct node *node)
+/* Returns true if new spill files leave space for the second set of logs that a repair needs. */
+static bool has_space(const struct config *c)
+{
+	uint64_t bytes = c->storage_wal_bytes;
+	char path[PATH_BYTES];
+	struct statvfs disk;
+	struct stat st;
+
+	config_stream_path(c, 0, path);
+	if (stat(path, &st) == 0) /* a log never shrinks */
+		bytes = max_u64(bytes, (uint64_t)st.st_size);
+	bytes = (bytes + footprint_spill_bytes(c, bytes)) * c->cpu_workers;
+	return statvfs(c->node_data, &disk) < 0 || bytes <= (uint64_t)disk.f_bavail * disk.f_frsize;
+}
+
+/* A node that has spilled continues to, because its snapshots may not fit in its memory. */
+static bool should_spill(const struct node *node)
+{
+	const struct config *c = node->config;
+	char path[PATH_BYTES];
+
+	if (!c->storage_spill || c->node_witness)
+		return false;
+	if (!config_is_default(c, &c->storage_spill) || access(path_of(node, 0, path), F_OK) == 0 ||
+	    has_space(c))
+		return true;
+	log_event(LOG_LEVEL_INFO, "spill_omitted", "reason=\"too little free disk space\"");
+	return false;
+}
+
+void node_spill_prepare(struct node *node)
 {
 	char path[PATH_BYTES];
-	bool keeps = node->config->storage_spill && !node_workers_change(node);
+
+	node->spills = should_spill(node);
+	bool keeps = node->spills && !node_workers_change(node);
 
 	for (uint32_t i = keeps ? node->worker_count : 0; i < WORKERS_MAX; i++)
 		(void)unlink(path_of(node, i, path));
@@ -86,7 +119,7 @@ int node_spill_open(struct node_worker *w, struct worker_config *config)
 	char path[PATH_BYTES];
 	int rc;
 
-	if (bytes == 0 || (w->sb.flags & SUPERBLOCK_WITNESS))
+	if (!w->node->spills || bytes == 0 || (w->sb.flags & SUPERBLOCK_WITNESS))
 		return 0;
 	rc = allocate(path_of(w->node, w->index, path), bytes);
 	if (rc == 0)

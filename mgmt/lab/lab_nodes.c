@@ -85,8 +85,8 @@ static void write_settings(const struct lab *lab, uint32_t node, FILE *f)
 		lab->hugepages ? "auto" : "never");
 	write_net(lab, node, f);
 	fprintf(f, "[storage]\nwal_bytes = %" PRIu64 "\n", lab->wal_bytes);
-	if (lab->wal_bytes >= 512u << 20) /* a smaller lab has little space for hosted databases */
-		fprintf(f, "spill = true\n");
+	/* A smaller lab has little space for hosted databases. */
+	fprintf(f, "spill = %s\n", lab->wal_bytes >= 512u << 20 ? "true" : "false");
 	if (!lab_state_has_namespaces(lab)) {
 		fprintf(f, "\n[control]\nlisten = \"%s\"\n", lab_state_listen(lab, node, listen));
 		fprintf(f, "\n[metrics]\nlisten = \"%s\"\n", lab_state_metrics(lab, node, listen));

@@ -52,7 +52,7 @@ def existing_cluster(lab):
     lab.up("--wal-bytes", "448MiB")
     jobs = lab.create("jobs", "--memory", BUDGET)
     store_snapshot(lab, jobs)
-    expect(not spill_files(lab), "a node has no spill file by default")
+    expect(not spill_files(lab), "a small lab has no spill file")
     expect_refusal(lab, "value_bytes", SMALL_STORE)
     configure(lab, "storage.spill=true", "--node", 0)
     expect_refusal(lab, "every data node spills", SMALL_STORE, "--node", 0)

@@ -132,6 +132,7 @@ smoke_tests = {
     'bench_sweep': {'timeout': 180},
     'capacity': {'timeout': 400},
     'claims': {'timeout': 400},
+    'default_spill': {'timeout': 120, 'engines': ['hermes']},
     'limits': {'timeout': 120, 'engines': ['hermes']},
     'memory': {'timeout': 300},
     'qualify': {'timeout': 300, 'engines': ['hermes']},

@@ -196,7 +196,7 @@ void plan_choose_sizes(json_t *settings, const struct fleet_host *hosts, size_t 
 	if (may_spill) {
 		set_toml(settings, "storage.spill", "true");
 		if (footprint_advised_disk_bytes(parsed(settings)) / 2 > disk)
-			json_object_del(settings, "storage.spill");
+			set_toml(settings, "storage.spill", "false");
 	}
 	/* With Raft, a transaction that spans shards needs locks, so spare shards are expensive. */
 	if (parsed(settings)->cluster_engine == CONFIG_ENGINE_RAFT)

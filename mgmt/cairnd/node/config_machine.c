@@ -266,7 +266,9 @@ bool config_machine_lacks_cpu(const struct config *c, struct problem *p)
 static int check_room(const struct config_check *k)
 {
 	const struct config *c = k->c;
-	uint64_t wanted = footprint_disk_bytes(c), there;
+	bool must_spill = c->storage_spill && !config_is_default(c, &c->storage_spill);
+	uint64_t logs = c->storage_wal_bytes * c->cpu_workers;
+	uint64_t wanted = must_spill ? footprint_disk_bytes(c) : logs, there;
 	char path[CONFIG_PATH_BYTES + 32];
 	struct statvfs disk;
 
@@ -278,7 +280,7 @@ static int check_room(const struct config_check *k)
 		return 0;
 	return config_check_fail(k, "storage.wal_bytes", PROBLEM_DISK_FULL,
 				 "the logs%s need %llu MiB, but %s has only %llu MiB free",
-				 c->storage_spill ? " and spill files" : "",
+				 must_spill ? " and spill files" : "",
 				 (unsigned long long)(wanted >> 20), c->node_data,
 				 (unsigned long long)(there >> 20));
 }
