@@ -202,6 +202,7 @@ static const struct ctl_option options_init[] = {
 	{"engine", "hermes|raft", "replication engine; must match on every node", 0},
 	{"join", NULL, "format the node to join an existing cluster", 0},
 	{"witness", NULL, "make the node a witness, which votes but stores no data", 0},
+	{"device", "DEVICE", "put a log on this blank block device; repeat for each worker", 0},
 	{"for-backup", "FILE", "prepare the cluster for restoring this backup", 0},
 	OPTION_UNTIL,
 	{0},

@@ -20,7 +20,7 @@ const struct config_key config_keys[] = {
 	{ "node", "data", CONFIG_TEXT, AT(node_data), .required = true,
 	  .value = "\"/var/lib/cairn\"",
 	  .help = "Data directory. It holds one write-ahead log file per worker, created by\n"
-		  "\"cairnutil format\"." },
+		  "\"cairnctl cluster init\"." },
 	{ "node", "runtime", CONFIG_TEXT, AT(node_runtime), .value = "\"\"",
 	  .help = "Directory for the lock file, shared counters and control socket. If empty,\n"
 		  "/run/cairn/<name> is used." },

@@ -16,7 +16,7 @@
 #include "mgmt/os/file.h"
 #include "replication/core/types.h"
 
-#define ARGUMENTS_MAX 14u
+#define ARGUMENTS_MAX (14u + 2 * CTL_OPTIONS_MAX)
 
 static int create_key_file(const char *path, const char *text)
 {
@@ -83,6 +83,12 @@ int cluster_init(const struct ctl_call *call)
 		argv[n++] = "--join";
 	if (args_option(call, "witness"))
 		argv[n++] = "--witness";
+	for (unsigned i = 0; i < call->option_count; i++) {
+		if (strcmp(call->option[i]->name, "device") != 0)
+			continue;
+		argv[n++] = "--device";
+		argv[n++] = call->value[i];
+	}
 	argv[n] = NULL;
 	spawn.inherit = true;
 	rc = process_run(&spawn);

@@ -4,6 +4,7 @@
 
 Needs root, for loop devices over the test's own files."""
 import os
+import re
 import shutil
 import subprocess
 import sys
@@ -76,6 +77,15 @@ def refusals(lab, device):
     expect(not os.path.exists(lab.path("x")), "a refused command created the data directory")
 
 
+def initialize(lab, device):
+    """cluster init formats a blank device."""
+    config = Path(lab.path("own.toml"))
+    text = Path(lab.dir, "node0", "node.toml").read_text()
+    config.write_text(re.sub(r"(?m)^data = .*", f'data = "{lab.path("own")}"', text))
+    lab.ctl("cluster", "init", "--config", config, "--device", device.name, code=0)
+    expect(os.readlink(lab.path("own", "stream-0.wal")) == device.name, "the log is the device")
+
+
 def put(lab, first, count):
     rows = "".join(f"key{i}\t{'x' * 400}\n" for i in range(first, first + count))
     lab.ctl("kv", "import", "-", data=rows, code=0)
@@ -87,6 +97,8 @@ def test(build, _args):
     with Lab(build) as lab, Device(lab.path("disk"), 64 * MIB) as device:
         refusals(lab, device)
         lab.up("--wal-bytes", "16MiB", "--keys", 20000)
+        with Device(lab.path("blank"), 32 * MIB) as blank:
+            initialize(lab, blank)
         put(lab, 0, 2000)
         note("devices: node 2 restarts with its log on a device")
         lab.ctl("lab", "kill", 2, code=0)
