@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "tests/sim/sim_outage.h"
 
+#include "dataplane/worker_priv.h"
 #include "replication/replica_inspect.h"
 #include "replication/replica_storage.h"
 #include "tests/sim/sim.h"
@@ -62,6 +63,21 @@ uint64_t sim_outage_allowance_ns(const struct sim *s, uint64_t start_ns)
 
 /* ---- the final restart ----------------------------------------------------------------------- */
 
+/* Each node reads its mended wall clock, reports it, and then logs a record with the new date. */
+bool sim_outage_has_settled(struct sim *s)
+{
+	const struct worker_config *c = &s->plan.worker;
+	uint64_t wait_ns = 3 * (c->housekeeping_ns + c->hello_ns) + c->lazy_ns;
+
+	if (!sim_node_has_wall_clock(s))
+		return true;
+	if (s->outage.settled_ns == 0) {
+		s->outage.settled_ns = s->now_ns + wait_ns;
+		s->phase_end_ns += wait_ns;
+	}
+	return s->now_ns >= s->outage.settled_ns;
+}
+
 void sim_outage_plan(struct sim *s)
 {
 	struct sim_outage *o = &s->outage;
@@ -102,13 +118,21 @@ static bool has_own_clock(struct sim *s, uint8_t node)
 	return false;
 }
 
-/* A Raft leader commits without its own disk, which alone has the record of its new clock. */
+/*
+ * A Raft leader commits without its own disk, which alone has the record of its new clock. A node
+ * whose identity is unconfirmed logs no record, so its last one may be from a time of unset clocks.
+ */
+static bool may_lack_record(struct sim *s, uint8_t node, const struct worker *w)
+{
+	return w->base.apart || (sim_is_raft(s) && has_own_clock(s, node) && worker_is_writing(w));
+}
+
 void sim_outage_note_writes(struct sim *s)
 {
-	for (uint8_t n = 0; sim_is_raft(s) && n < s->plan.nodes; n++)
+	for (uint8_t n = 0; n < s->plan.nodes; n++)
 		for (uint16_t i = 0; s->node[n].up && i < sim_workers(s, n); i++)
-			s->outage.may_lack_record |= has_own_clock(s, n) &&
-						     worker_is_writing(s->node[n].worker[i].worker);
+			s->outage.may_lack_record |=
+				may_lack_record(s, n, s->node[n].worker[i].worker);
 }
 
 void sim_outage_begin(struct sim *s)

@@ -31,7 +31,7 @@ struct sim_outage {
 
 	/* The final restart. */
 	enum { OUTAGE_NOT_PLANNED, OUTAGE_PLANNED, OUTAGE_BEGUN } step;
-	uint64_t planned_ns, skipped_ms;
+	uint64_t settled_ns, planned_ns, skipped_ms;
 	enum sim_wall_fault fault;
 	bool is_fault_before; /* the clocks are wrong before the outage instead of after it */
 	uint8_t faulty_node;
@@ -49,6 +49,9 @@ void sim_outage_observe(struct sim *s, uint8_t node);
 
 /* Returns by how much a TTL that was requested at start_ns may end early. */
 uint64_t sim_outage_allowance_ns(const struct sim *s, uint64_t start_ns);
+
+/* Returns true once the nodes have had time to log the end of the clock faults. */
+bool sim_outage_has_settled(struct sim *s);
 
 /* Call before the probe writes its keys, before all nodes crash, and after that. */
 void sim_outage_plan(struct sim *s);
