@@ -135,7 +135,7 @@ MAY_ALLOC = {"dataplane/client/handle/credential_file.c",
 MAY_ALLOC |= {f"dataplane/client/core/txn/txn{part}.c"
               for part in ("", "_many", "_program")}
 MAY_ALLOC |= {f"dataplane/client/core/txn/locks/txn_{part}.c"
-              for part in ("combine", "consult", "record", "resolve")}
+              for part in ("combine", "consult", "lists", "record", "resolve")}
 MAY_ALLOC |= {f"dataplane/client/core/watch/watch{part}.c" for part in ("", "_expiry", "_keys")}
 MAY_ALLOC |= {"dataplane/client/core/watch/watch_lane.c", "dataplane/client/handle/range.c"}
 MAY_ALLOC |= {f"dataplane/client/handle/{part}_api.c" for part in ("txn", "watch", "log")}

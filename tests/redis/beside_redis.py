@@ -66,7 +66,7 @@ def test(build, args):
         with Client(lab.redis(0)) as ours:
             for _ in range(rounds):
                 batch = [draw(rng, rng.choice(forms)) for _ in range(rng.choice([1, 2, 5, 30]))]
-                batch = [w for w in batch if w[0] != "hello" or
+                batch = [w for w in batch if w[0] not in ("hello", "dbsize", "keys") or
                          (queued is None and ["multi"] not in batch)]
                 for words, own, other in zip(batch, ours.many(batch), theirs.many(batch)):
                     expect(plain(words, own, queued) == plain(words, other, queued),

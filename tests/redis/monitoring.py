@@ -54,7 +54,7 @@ def statistics(lab):
     with Client(lab.redis(0)) as c:
         c.says("OK", "config", "resetstat")
         c.many([("mset", "a", 1, "b", 2, "c", 3), ("get", "a"), ("get", "x"), ("del", "c"),
-                ("multi",), ("mget", "a", "b", "c"), ("exists", "a"), ("exec",)])
+                ("multi",), ("mget", "a", "b", "c"), ("ttl", "a"), ("exec",)])
         info = c.info()
         expect((info["keyspace_hits"], info["keyspace_misses"]) == ("4", "2"), f"INFO: {info}")
         until(lambda: c.info().get("db0", "").startswith("keys=2,"), 60, "INFO counts two keys")

@@ -11,8 +11,8 @@
 #define TIMEOUT_MAX_NS	   (UINT64_MAX / 4)
 #define BACK_OFF_NS	   (400 * NSEC_PER_USEC)
 #define BACK_OFF_DOUBLINGS 4u
-#define LEVEL_KEYS	   32u /* the lock timeout doubles here, and with each further factor of 4 */
-#define LEVEL_KEY_BYTES	   2048u /* beyond TXN_BYTES_MAX, this much of the records counts as a key */
+#define LEVEL_KEYS	   32u	 /* the lock timeout doubles here, and with each factor of 4 */
+#define LEVEL_KEY_BYTES	   2048u /* beyond TXN_BYTES_MAX, this many bytes count as a key */
 
 struct txn_client *txn_client_create(const struct txn_client_config *config)
 {
