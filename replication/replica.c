@@ -78,7 +78,7 @@ struct replica_client replica_client(struct replica *r, uint64_t number)
 	uint64_t slot = (number & 0xffff) - 1;
 
 	if (s)
-		return (struct replica_client) { true, false, s->release, s->opened_ip, s->client };
+		return (struct replica_client) { true, false, s->opened_ip, s->client };
 	return (struct replica_client) { .moved = slot < r->sessions.filled &&
 						  r->sessions.list[slot].id != number &&
 						  (uint32_t)r->sessions.list[slot].id ==

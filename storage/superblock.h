@@ -78,21 +78,18 @@ struct superblock {
 #define FEATURE_SEQUENCE 0x100u /* there may be a sequence record, whose parts a start must apply \
 				 */
 #define FEATURE_LOCKS	 0x80u	/* there may be locks, and steps of transactions in a Raft log */
-#define FEATURE_RAISED	 0x200u /* the cluster version may be 0.4.0 or later */
 #define FEATURE_EVIDENCE 0x400u /* the log holds writes that the cluster has lost: leave it alone \
 				 */
 #define FEATURE_LONG 0x800u	/* there may be inline values above VALUE_BYTES_MAX */
 
-#define FEATURE_RAISED_0_5 0x1000u /* the cluster version may be 0.5.0 or later */
-#define FEATURE_RAISED_0_6 0x2000u /* the cluster version may be 0.6.0 or later */
+#define FEATURE_RAISED_EARLIER 0x3200u /* one bit for each earlier cluster version */
 #define FEATURE_RAISED_0_7 0x4000u /* the cluster version may be 0.7.0 or later */
 #define FEATURE_RAISED_0_8 0x8000u /* the cluster version may be 0.8.0 or later */
 
-#define FEATURES_KNOWN                                                                            \
-	(FEATURE_BODIES | FEATURE_VERSIONS | FEATURE_BEGUN | FEATURE_EDITS | FEATURE_SEALS |      \
-	 FEATURE_EVIDENCE | FEATURE_LOCKS | FEATURE_PRUNING | FEATURE_SEQUENCE | FEATURE_RAISED | \
-	 FEATURE_LONG | FEATURE_RAISED_0_5 | FEATURE_RAISED_0_6 | FEATURE_RAISED_0_7 |            \
-	 FEATURE_RAISED_0_8)
+#define FEATURES_KNOWN                                                                       \
+	(FEATURE_BODIES | FEATURE_VERSIONS | FEATURE_BEGUN | FEATURE_EDITS | FEATURE_SEALS | \
+	 FEATURE_EVIDENCE | FEATURE_LOCKS | FEATURE_PRUNING | FEATURE_SEQUENCE |             \
+	 FEATURE_LONG | FEATURE_RAISED_EARLIER | FEATURE_RAISED_0_7 | FEATURE_RAISED_0_8)
 
 /*
  * Returns the features that a log needs before it records this cluster version (enum release). An

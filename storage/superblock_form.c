@@ -178,9 +178,6 @@ uint32_t superblock_version_features(uint8_t version)
 {
 	_Static_assert(RELEASE_CURRENT == RELEASE_0_8_0, "each release needs a feature bit");
 
-	return (version >= RELEASE_0_4_0 ? FEATURE_RAISED : 0) |
-	       (version >= RELEASE_0_5_0 ? FEATURE_RAISED_0_5 : 0) |
-	       (version >= RELEASE_0_6_0 ? FEATURE_RAISED_0_6 : 0) |
-	       (version >= RELEASE_0_7_0 ? FEATURE_RAISED_0_7 : 0) |
+	return (version >= RELEASE_0_7_0 ? FEATURE_RAISED_EARLIER | FEATURE_RAISED_0_7 : 0) |
 	       (version >= RELEASE_0_8_0 ? FEATURE_RAISED_0_8 : 0);
 }

@@ -54,10 +54,9 @@ struct outbound {
 	uint64_t grant;
 };
 
-#define GUARD_SILENT_OFFERS                                                                       \
-	3u			/* after this many unanswered OFFERs, a peer may have no key file \
-				 */
-#define GUARD_REPLICATES 0x100u /* in every ACCEPT to a peer; only release 0.3.0 reads it */
+#define GUARD_SILENT_OFFERS                                                  \
+	3u /* after this many unanswered OFFERs, a peer may have no key file \
+	    */
 
 struct guard {
 	struct guard_config config;

@@ -105,7 +105,7 @@ static enum guard_verdict on_offer(struct guard *g, struct handshake *h, struct 
 	in->shard = h->shard;
 	in->principal = h->principal;
 	h->digest = peer ? g->keys->fingerprint : identity->rules_digest;
-	h->flags = g->flags | (peer ? GUARD_REPLICATES : 0);
+	h->flags = g->flags;
 	h->to = h->from;
 	h->from = g->config.node;
 	handshake_accept(h, identity->credential.secret[secret], &g->generator, &in->channel);

@@ -148,7 +148,7 @@ static void parse_comment(struct block *b, char *text)
 		b->announced = true;
 }
 
-/* The history is a comment, because 0.2.0 rejects unknown statements. It ends at a bad entry. */
+/* The history is stored as a comment. It ends at a bad entry. */
 static void parse_history(struct keyring *k, char *text)
 {
 	for (k->history_count = 0; k->history_count < KEYRING_HISTORY_MAX; k->history_count++) {

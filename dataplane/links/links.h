@@ -18,7 +18,7 @@ struct links {
 	uint64_t measured_ns;	      /* last time that all needed path MTUs were known */
 	struct links_board own_board; /* used if the node has only one worker */
 
-	/* Peers that run a release before RELEASE_OLDEST_PEER, and their last HELLOs. */
+	/* Peers that run a release below the floor, and their last HELLOs. */
 	uint8_t outdated; /* bitmap */
 	uint8_t outdated_release[NODES_MAX];
 	uint64_t outdated_ns[NODES_MAX];

@@ -141,7 +141,6 @@ struct bundle_route {
 };
 
 enum bundle_control_kind {
-	/* Release 0.2.0 used the values 1 to 3 for its jumbo frames. */
 	BUNDLE_PROBE = 4,
 	BUNDLE_ANSWER = 5, /* to a probe, and itself a probe of the opposite direction */
 	BUNDLE_CONFIRM = 6,

@@ -35,7 +35,7 @@ struct control_peer {
 	uint8_t release; /* enum release that it last announced */
 	bool outdated;	 /* it is refused because of that release */
 	uint8_t version_logged; /* see version_logged_at */
-	bool exited;		/* its process has announced its end; padding before 0.6.0 */
+	bool exited;		/* its process has announced its end */
 	struct membership_usage usage;
 };
 

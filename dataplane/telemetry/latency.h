@@ -52,7 +52,7 @@ struct latency_region {
 	int32_t pid; /* of the dataplane */
 	uint32_t worker_count;
 	struct latency_worker worker[WORKERS_MAX];
-	struct latency_ops ops[WORKERS_MAX]; /* absent from files written by a5a34e5 */
+	struct latency_ops ops[WORKERS_MAX];
 };
 
 /* Returns a name such as "appended" or "acked_0". */

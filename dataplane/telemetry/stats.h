@@ -80,13 +80,13 @@ struct worker_stats {
 	uint64_t wal_remaining_bytes, wal_device_bytes;	  /* room for more keys and values; size */
 	uint64_t recovered_records, recovered_torn_bytes; /* by worker_recover */
 	uint32_t ops_open;
-	uint32_t keys_expired; /* it wraps; earlier releases say 0, as the upper half of ops_open */
+	uint32_t keys_expired; /* it wraps */
 	uint8_t leader[SHARDS_MAX]; /* engine raft: of its shards: node, RAFT_NODE_NONE: unknown */
 	uint32_t space;		    /* enum space */
 	uint16_t led;		    /* engine raft: of its shards, those that this node leads */
-	uint16_t throttled;	    /* of those, the throttled ones; release 0.1.0 writes 0 */
+	uint16_t throttled;	    /* of those, the throttled ones */
 	uint32_t copying;     /* engine raft: of its shards, those that copy what their log lacks */
-	uint16_t log_wait;    /* enum stats_wait; earlier releases say 0 */
+	uint16_t log_wait;    /* enum stats_wait */
 	uint16_t log_wait_ds; /* then: tenths of a second, so far; UINT16_MAX: or more */
 	/* Updates that a node lacks, the most of any shard led here; or STATS_LAG_UNKNOWN. */
 	uint64_t lag[NODES_MAX];
@@ -103,7 +103,7 @@ struct worker_stats {
 _Static_assert(offsetof(struct worker_stats, lag) - offsetof(struct worker_stats, copying) == 8,
 	       "log_wait is where a gap was: releases with and without it read each other");
 
-/* Counters added since f2941333. cairnd reports each as worker.NAME. */
+/* Further counters. cairnd reports each as worker.NAME. */
 /* clang-format off */
 #define EXTRA_COUNTERS(X) \
 	X(txn_commits) X(txn_aborts) X(txn_locks_resolved) \
@@ -129,10 +129,7 @@ struct spill_stats {
 	uint64_t file_bytes, reserved_bytes, used_bytes;
 };
 
-/*
- * Per-worker statistics that follow the layout of f2941333 in the file. That release ignores them,
- * and they read as zero in a file that it wrote. Released fields must keep their offsets.
- */
+/* Further statistics, at the end of the file. Released fields must keep their offsets. */
 struct worker_extra {
 #define STATS_COUNTER(name) uint64_t name;
 	EXTRA_COUNTERS(STATS_COUNTER)
@@ -184,7 +181,7 @@ struct stats_region {
 		uint8_t reserved[STATS_EXTRA_BYTES];
 	} extra[WORKERS_MAX];
 	struct port_stats port[PORT_STATS_MAX]; /* written by the main thread */
-	uint64_t main_ns; /* when that thread last made progress (monotonic); 0 before 0.6.0 */
+	uint64_t main_ns; /* when that thread last made progress (monotonic) */
 };
 
 #define STATS_BASE_BYTES offsetof(struct stats_region, extra)

@@ -50,7 +50,7 @@ struct verify_run {
 	uint32_t unfinished; /* shards whose pass could not start or was interrupted */
 	uint32_t listed;
 	uint8_t omitted; /* bitmap of the node IDs that did not take part in every pass */
-	uint8_t unused;	 /* keeps the layout of release 0.3.0 */
+	uint8_t unused;	 /* keeps the layout of the file */
 	uint8_t suspects;
 	struct verify_difference difference[VERIFY_LISTED_MAX];
 };

@@ -56,7 +56,7 @@ struct hosted_definition {
 	uint8_t compare_request;       /* a change makes the owner compare its standbys */
 	uint8_t eviction;	       /* for hosted_eviction_name() */
 	uint16_t keyspace_events : 15; /* a bit for each letter of HOSTED_EVENT_LETTERS */
-	uint16_t has_short_log : 1;    /* halves hosted_log_bytes_max; needs FEATURE_SHORT_LOGS */
+	uint16_t has_short_log : 1;    /* halves hosted_log_bytes_max */
 };
 
 _Static_assert(sizeof(struct hosted_definition) == HOSTED_RECORD_BYTES, "the stored format");

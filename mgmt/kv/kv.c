@@ -112,8 +112,9 @@ struct kv_reason kv_reason_of(enum cairn_status status)
 	case CAIRN_OLD_RELEASE:
 		return (struct kv_reason) {
 			"CAIRN-0429",
-			"a node's release does not support this request; nothing was changed",
-			"upgrade all nodes first"
+			"the nodes and this program are more than one release apart; nothing was "
+			"changed",
+			"upgrade the older side"
 		};
 	case CAIRN_OK:
 	case CAIRN_BAD_REQUEST:
@@ -149,13 +150,9 @@ static int fail(const char *verb, const struct cairn_op *op, const struct cairn_
 	struct kv_reason r = result->status == CAIRN_CONFLICT ? conflict_of(verb, op, result)
 			     : leased			      ? kv_lease_reason(result->status)
 							      : kv_reason_of(result->status);
-	char version[CAIRN_VERSION_BYTES], cure[32], text[128];
+	char version[CAIRN_VERSION_BYTES], text[128];
 	bool known = result->version.number != 0;
 
-	if (result->status == CAIRN_OLD_RELEASE && result->node != CAIRN_ANY_SERVER) {
-		snprintf(cure, sizeof(cure), "upgrade node %u first", result->node);
-		r.cure = cure;
-	}
 	if (result->status == CAIRN_NOT_SERVING && kv_endpoints_hint())
 		r.cure = kv_endpoints_hint();
 	if (direct_is_undecided(result)) {

@@ -116,7 +116,7 @@ static int fail(const struct cairn_txn_op *ops, const struct cairn_txn_result *r
 {
 	struct kv_reason r =
 		leased ? kv_lease_reason(result->status) : kv_reason_of(result->status);
-	char subject[160] = "txn", cure[32];
+	char subject[160] = "txn";
 
 	if (result->status == CAIRN_NOT_A_NUMBER || result->status == CAIRN_OVERFLOW) {
 		snprintf(subject, sizeof(subject), "txn: incr '%.120s'",
@@ -134,10 +134,6 @@ static int fail(const struct cairn_txn_op *ops, const struct cairn_txn_result *r
 			 "write has the limits of kv put, and a lease may have 1024 keys; nothing "
 			 "was changed";
 		r.cure = "split the transaction; a small store, log or MTU lowers the limits";
-	} else if (result->status == CAIRN_OLD_RELEASE && !leased) {
-		r.text = "transactions require release 0.2.0 on all nodes; nothing was changed";
-		snprintf(cure, sizeof(cure), "upgrade node %u first", result->node);
-		r.cure = result->node != CAIRN_ANY_SERVER ? cure : r.cure;
 	}
 	return output_fail(kv_exit(result->status), r.id, r.cure, "%s: %s: %s", subject,
 			   cairn_status_name(result->status), r.text);

@@ -85,16 +85,11 @@ static void on_event(struct printer *p, const struct cairn_event *e)
 	print_event(p, e);
 }
 
-static int fail(enum cairn_status status, uint32_t node)
+static int fail(enum cairn_status status)
 {
 	struct kv_reason r = kv_reason_of(status);
-	char cure[32];
 
-	if (status == CAIRN_OLD_RELEASE) {
-		r.text = "watches require release 0.2.0 on all nodes";
-		snprintf(cure, sizeof(cure), "upgrade node %u first", node);
-		r.cure = cure;
-	} else if (status == CAIRN_CONFLICT) {
+	if (status == CAIRN_CONFLICT) {
 		r.text = "the cluster has been recovered or created again";
 		r.cure = "start a new watch";
 	} else if (status == CAIRN_BAD_REQUEST) {
@@ -124,7 +119,7 @@ static int follow(struct printer *p, struct kv_target *target, struct cairn_watc
 		if (status == CAIRN_NOT_FOUND)
 			continue;
 		if (status != CAIRN_NOT_SERVING || !p->started)
-			return fail(status, cairn_watch_node(watcher));
+			return fail(status);
 		if (!p->warned)
 			output_note("no node is serving the watch; it resumes when one does");
 		p->warned = true;
@@ -155,7 +150,7 @@ int kv_watch(const struct ctl_call *call)
 	if (!options.prefix)
 		p.key = options.key;
 	status = cairn_watch(target.client, &options, &watcher);
-	rc = status == CAIRN_OK ? follow(&p, &target, watcher) : fail(status, CAIRN_ANY_SERVER);
+	rc = status == CAIRN_OK ? follow(&p, &target, watcher) : fail(status);
 	seen_values_free(&p.seen);
 	cairn_watch_close(watcher);
 	cairn_close(target.client);

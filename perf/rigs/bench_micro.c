@@ -391,6 +391,7 @@ static uint32_t answer(const uint8_t *in, uint32_t bytes, uint8_t *out)
 			store_u16(opened + 20, VALUE_BYTES_MAX);
 			r = (struct wire_message) { .type = WIRE_OPENED,
 						    .id = m.id,
+						    .prior = RELEASE_CURRENT,
 						    .value = opened,
 						    .value_bytes = WIRE_OPEN_BYTES };
 		}

@@ -236,7 +236,9 @@ static void install_view(struct trio *t)
 
 static void open_sessions(struct trio *t)
 {
-	static const uint8_t first_request[WIRE_OPEN_BYTES] = { 1 };
+	static const uint8_t first_request[WIRE_OPEN_BYTES] = {
+		1, [WIRE_OPEN_RELEASE] = RELEASE_CURRENT
+	};
 
 	for (uint8_t n = 0; n < NODES; n++) {
 		struct wire_header *client = &t->nodes[n].client;

@@ -15,7 +15,7 @@
 #define HIDDEN_HOSTED ".redis/hosted"
 #define HIDDEN_CUTS   ".redis/restore/cuts/"
 
-/* A flag of SCAN that selects hidden keys too, for backups. Releases before 0.3.0 reject it. */
+/* A flag of SCAN that selects hidden keys too, for backups. */
 #define WIRE_HIDDEN 0x08u
 
 static inline uint32_t hidden_match(const uint8_t *key, uint32_t key_bytes, const char *prefix)

@@ -98,7 +98,7 @@ enum raft_type {
  */
 #define RAFT_SEAL 0x20u
 /*
- * VOTE, PRE_VOTE: a node without a log may vote; release 0.3.0 would miscount that vote.
+ * VOTE, PRE_VOTE: a node without a log may vote.
  * VOTE_ACK, PRE_VOTE_ACK: the voter is such a node.
  */
 #define RAFT_BLANK 0x20u

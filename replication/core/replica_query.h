@@ -16,7 +16,7 @@ struct replica_limits {
 	 * the time that the client retries, MTU discovery will have progressed.
 	 */
 	uint16_t carry_bytes, sure_bytes;
-	uint16_t long_bytes;	/* for edit_fits_inline; 0 until the cluster version allows it */
+	uint16_t long_bytes;	/* for edit_fits_inline; 0 until the paths are known */
 	uint16_t payload_bytes; /* largest payload that this node's port accepts from clients */
 	uint8_t values;		/* log2 of the largest value accepted; 0 disables large values */
 	/* Wall clock minus now_ns, in ms. A node without one takes no part in timekeeping. */
@@ -87,9 +87,8 @@ struct replica_status {
 
 /* The result of looking up a session ID. */
 struct replica_client {
-	bool known;	 /* the session exists, so its requests may allocate memory */
-	bool moved;	 /* only the ID's upper half differs: the client's address has changed */
-	uint8_t release; /* enum release */
+	bool known; /* the session exists, so its requests may allocate memory */
+	bool moved; /* only the ID's upper half differs: the client's address has changed */
 	/*
 	 * Address that opened the session. Only it gets large responses, to prevent amplification.
 	 */

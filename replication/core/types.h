@@ -125,7 +125,7 @@ enum status {
 	STATUS_BAD_REQUEST = 12,  /* malformed or unknown request */
 	STATUS_EVICTED = 13,	  /* sent before, and the node has forgotten: applied or not */
 	STATUS_WAIT = 14,	  /* sent before; the node asked then may still do it: ask again */
-	STATUS_OLD_RELEASE = 15,  /* a node that decides does not know the request yet */
+	STATUS_OLD_RELEASE = 15,  /* the node or the client must be upgraded */
 	STATUS_COUNT		  /* 16 is reserved for MOVED */
 };
 

@@ -9,7 +9,7 @@
  *      0x02  expiry time: u64 ms, as Unix time or on the clock below; to clients, ms remaining
  *      0x04  node clock (clocks.h): u32 clock ID, u64 its reading in ms at the start of the TTL
  *   2  u8 1 if the expiry time applies (releases without TTLs reject this), otherwise 0
- *   3  u8 lock bitmap, whose fields end the metadata (releases before 0.2.0 accept only 0)
+ *   3  u8 lock bitmap, whose fields end the metadata
  *      0x01  the key is locked: u64 transaction ID (lock.h)
  *      0x02  the lock permits a write
  *      0x04  placeholder: the locked key is absent

@@ -17,7 +17,7 @@
 #include "replication/core/release.h"
 #include "replication/core/types.h"
 
-/* Always set in membership_health.raft_voters by the Raft engine since release 0.2.0. */
+/* Always set in membership_health.raft_voters by the Raft engine. */
 #define RAFT_VOTERS_REPORTED 0x80u
 
 struct view {

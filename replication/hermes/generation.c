@@ -34,7 +34,7 @@ void generation_unpack(struct replica *r, uint64_t packed)
 	g->incomplete = packed >> GENERATION_BITS == incomplete_tag(r);
 }
 
-/* The record is a floor note. Releases before 0.2.0 ignore its request field. */
+/* The record is a floor note. */
 static void log_generation(struct replica *r, uint64_t generation, struct actions *a)
 {
 	struct generation *g = &hermes_of(r)->generation;

@@ -19,7 +19,7 @@
 
 #include "replication/core/replica_common.h"
 
-#define GENERATION_UNKNOWN 0u /* during a join, or in a log written by a release before 0.2.0 */
+#define GENERATION_UNKNOWN 0u /* during a join, or in a log that records no generation */
 #define GENERATION_FIRST   1u
 #define GENERATION_BITS	   40u
 #define GENERATION_MAX	   ((1ull << GENERATION_BITS) - 1)
@@ -59,7 +59,7 @@ bool generation_covers(const struct replica *r, const struct entry *e);
 
 /*
  * generation_pack: the 56 bits that notes and checkpoints store. generation_unpack restores them
- * during recovery; 0, as releases before 0.2.0 write it, means that the generation is unknown.
+ * during recovery; 0 means that the generation is unknown.
  */
 uint64_t generation_pack(const struct replica *r);
 void generation_unpack(struct replica *r, uint64_t packed);

@@ -69,7 +69,7 @@ const struct manifest *manifest_stage(struct replica *r, struct op_ts ts, const 
 				      uint32_t count);
 void manifest_on_message(struct replica *r, const struct event *ev, struct actions *a);
 
-/* These bits of a tag hold the number of requests. Logs of 0.3.0 have other IDs with 0 here. */
+/* These bits of a tag hold the number of requests. Old logs have other IDs with 0 here. */
 #define MANIFEST_COUNT_MASK 0xffull
 
 /* Returns whether an INV or a recovered record refers to a manifest. */

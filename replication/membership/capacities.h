@@ -13,7 +13,7 @@
 void capacities_encode(uint8_t *out, const struct capacity nodes[NODES_MAX]);
 void capacities_decode(const uint8_t *in, struct capacity nodes[NODES_MAX]);
 
-/* A REPORT carries its sender's capacity in header fields that release 0.3.0 ignores. */
+/* A REPORT carries its sender's capacity in otherwise unused header fields. */
 void capacities_to_report(struct raft_message *report, struct capacity c);
 struct capacity capacities_from_report(const struct raft_message *report);
 

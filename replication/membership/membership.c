@@ -179,7 +179,8 @@ static void install(struct membership *m, struct membership_actions *a)
 	struct view v;
 
 	membership_view(&m->agreed, &v);
-	if (!is_this(m) || evidence_refuses_view(m, a) || v.epoch <= m->view.epoch)
+	if (!is_this(m) || evidence_refuses_view(m, a) || v.epoch <= m->view.epoch ||
+	    version_withholds_view(m))
 		return;
 	m->view = v;
 	/* Who comes under a number that was in use begins above a floor. */

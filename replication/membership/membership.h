@@ -53,6 +53,7 @@ struct membership_config {
 	uint8_t node;
 	uint8_t engine; /* enum membership_engine: what its logs are formatted for */
 	uint8_t release; /* enum release that this node reports; 0: RELEASE_CURRENT */
+	bool omits_capacity; /* for tests: reports none, so that the data can outgrow this node */
 	bool joining;	/* formatted to join: knows nobody, is told */
 	/*
 	 * By node, host byte order: this one's address, and where its configuration says the others
@@ -196,6 +197,7 @@ enum membership_note {
 	NOTE_REMOVAL_CANCELLED, /* leader: node stays, because another command relies on it */
 	NOTE_DISK_STALLED, /* leader: a write of node has been pending for `value` ns */
 	NOTE_DISK_RESUMED, /* this node's disk has completed a write after `value` ns */
+	NOTE_OUTDATED_CLIENT, /* a client at address `value` is below the floor */
 	NOTE_COUNT
 };
 

@@ -132,7 +132,7 @@ struct membership_own_life {
 	uint64_t asked_ns, answered_ns; /* first */
 	struct logged_conf {
 		struct raft_conf conf;
-		uint32_t last_term; /* of that log; 0 from release 0.3.0 */
+		uint32_t last_term; /* of that log */
 		uint64_t index;
 	} told; /* the newest one that a peer has reported */
 	uint8_t verdict[NODES_MAX]; /* enum membership_verdict */

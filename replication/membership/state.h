@@ -15,11 +15,10 @@ enum membership_want {
 };
 
 /* What an operator asked for, or the service found out, about one node. */
-#define MEMBER_DRAINED	0x01u /* to hold data, but to take no part until undrained */
-#define MEMBER_LEARNER	0x02u /* stays a shadow until promoted by hand */
-#define MEMBER_LEAVING	0x04u /* removed: leaves the view first, then the voters */
-#define MEMBER_LEFT_OUT 0x08u /* left out while alive: slow, unreachable; back after hold-down */
-/* Release a5a34e5 passes these on, and makes nothing of them. */
+#define MEMBER_DRAINED	   0x01u /* to hold data, but to take no part until undrained */
+#define MEMBER_LEARNER	   0x02u /* stays a shadow until promoted by hand */
+#define MEMBER_LEAVING	   0x04u /* removed: leaves the view first, then the voters */
+#define MEMBER_LEFT_OUT	   0x08u /* left out while alive: slow, unreachable; back after hold-down */
 #define MEMBER_UNCOUNTED   0x10u /* was no member yet: copies_min does not reckon with it */
 #define MEMBER_COPIES_KEPT 0x20u /* at all nodes: copies_min was chosen, and does not follow */
 #define MEMBER_LATE	   0x40u /* with LEFT_OUT: the node lacked CPU time (stall.h) */
@@ -93,7 +92,7 @@ struct membership_state {
 
 enum membership_engine { ENGINE_HERMES = 0, ENGINE_RAFT = 1 };
 
-/* Returns the cluster version, which is RELEASE_0_3_0 until it is first raised. */
+/* Returns the cluster version, which is RELEASE_OUTDATED until it has reached the floor. */
 uint8_t membership_version(const struct membership_state *s);
 
 static inline bool membership_supports(const struct membership_state *s, enum feature feature)
@@ -102,7 +101,7 @@ static inline bool membership_supports(const struct membership_state *s, enum fe
 }
 
 #define MEMBERSHIP_STATE_BYTES	     528u /* the long encoding, and the size of every buffer */
-#define MEMBERSHIP_STATE_SHORT_BYTES 320u /* until the version is raised: what 0.3.0 accepts */
+#define MEMBERSHIP_STATE_SHORT_BYTES 320u /* until the version is first raised */
 /* Fills MEMBERSHIP_STATE_BYTES at `out`, and returns the length of the encoding. */
 uint16_t membership_state_encode(uint8_t *out, const struct membership_state *s);
 /* false: malformed (lengths, overlaps, unknown values). */

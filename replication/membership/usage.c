@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * What each node says of itself: how much it holds, for people to see, and how late it is. A report
- * has three bytes left that earlier releases send as zeros and do not read. Four reports in a row
+ * has three bytes left for that. Four reports in a row
  * carry a whole, so it costs neither a message nor a byte; a lost one costs a turn.
  *
  *   0  u8 1 + space; 0: not told    1  u48 keys    7  u8 late (stall.h)
@@ -10,7 +10,7 @@
 #include "replication/membership/membership_priv.h"
 
 #define PARTS (USAGE_BYTES / USAGE_PART)
-#define NEVER_LATE 0xf0u /* stands for 0, which release 0.3.0 reads as "not reported" */
+#define NEVER_LATE 0xf0u /* stands for 0 */
 
 _Static_assert(USAGE_BYTES % USAGE_PART == 0 && PARTS <= 8, "a bitmap has room for them");
 

@@ -7,7 +7,7 @@
 
 uint8_t membership_version(const struct membership_state *s)
 {
-	return s->version != 0 ? s->version : RELEASE_0_3_0;
+	return release_of_number(s->version);
 }
 
 uint8_t version_release_of(const struct membership *m, uint8_t node)
@@ -15,6 +15,12 @@ uint8_t version_release_of(const struct membership *m, uint8_t node)
 	if (node != m->config.node)
 		return m->announced[node];
 	return m->config.release != RELEASE_UNKNOWN ? m->config.release : RELEASE_CURRENT;
+}
+
+/* Returns RELEASE_FLOOR, unless a test makes this node play the previous release. */
+static uint8_t floor_of(const struct membership *m)
+{
+	return version_release_of(m, m->config.node) - 1;
 }
 
 uint8_t version_logged(const struct membership *m)
@@ -34,9 +40,19 @@ static bool is_older(const struct membership *m, uint8_t node, uint8_t version)
 	return m->announced[node] != RELEASE_UNKNOWN && m->announced[node] < version;
 }
 
+static uint8_t oldest_accepted(const struct membership *m)
+{
+	return (uint8_t)max_u32(version_logged(m), floor_of(m));
+}
+
 bool version_refuses(const struct membership *m, uint8_t node)
 {
-	return is_older(m, node, version_logged(m));
+	return is_older(m, node, oldest_accepted(m));
+}
+
+bool version_withholds_view(const struct membership *m)
+{
+	return m->agreed.members != 0 && m->agreed.version < floor_of(m);
 }
 
 static bool carries_release(const struct raft_message *message)
@@ -44,10 +60,10 @@ static bool carries_release(const struct raft_message *message)
 	return message->type == MEMBERSHIP_QUESTION || message->type == MEMBERSHIP_REPORT;
 }
 
-/* The message ID holds two releases. Release 0.3.0 sends zero for both. */
+/* The message ID holds two releases. */
 static uint8_t release_in(const struct raft_message *message, uint32_t shift)
 {
-	return (uint8_t)max_u32((uint8_t)(message->id >> shift), RELEASE_0_3_0);
+	return release_of_number((uint8_t)(message->id >> shift));
 }
 
 /* Returns the version of the state in a Raft entry or snapshot, which follows the short encoding.
@@ -70,8 +86,8 @@ static uint8_t carried_version(const struct raft_message *message)
 static uint8_t release_needed(const struct membership *m, const struct raft_message *message)
 {
 	if (message->type >= RAFT_TYPE_USER)
-		return version_logged(m);
-	return (uint8_t)max_u32(membership_version(&m->agreed), carried_version(message));
+		return oldest_accepted(m);
+	return (uint8_t)max_u32(max_u32(m->agreed.version, floor_of(m)), carried_version(message));
 }
 
 /*
@@ -82,8 +98,8 @@ static uint8_t release_needed(const struct membership *m, const struct raft_mess
 bool version_admits(struct membership *m, const struct membership_event *ev)
 {
 	uint8_t from = ev->from, release = release_in(ev->message, 0);
-	bool outdated = release < version_logged(m);
-	bool runs = watch_alive(m, from) && m->peer[from].release >= version_logged(m);
+	bool outdated = release < oldest_accepted(m);
+	bool runs = watch_alive(m, from) && m->peer[from].release >= oldest_accepted(m);
 
 	if (!carries_release(ev->message))
 		return !is_older(m, from, release_needed(m, ev->message));
@@ -153,8 +169,8 @@ static uint8_t oldest_release(const struct membership *m)
 
 void version_plan(struct membership *m)
 {
-	uint8_t oldest = oldest_release(m);
+	uint8_t oldest = (uint8_t)max_u32(oldest_release(m), floor_of(m));
 
-	if (oldest > membership_version(&m->agreed))
+	if (oldest > m->agreed.version)
 		(m->pending.propose ? &m->pending.state : plan_edit(m))->version = oldest;
 }

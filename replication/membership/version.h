@@ -4,8 +4,13 @@
  * falls. The leader raises it once every registered node runs a newer release. An absent node holds
  * it back, because that node may return with an older release than it last reported.
  *
- * A node that is older than the version could not decode the cluster state, so the view service
- * refuses it. Such a node gets no verdict on its identity, and therefore never starts to serve.
+ * A new or a stored state may be below the floor (release.h). The leader raises it to the floor
+ * without waiting for any node. Until then a node installs no view, and reports no progress, so
+ * that a leader of the previous release does not admit it.
+ *
+ * A node that is older than the floor or the version could not decode the cluster state, so the
+ * view service refuses it. Such a node gets no verdict on its identity, and therefore never starts
+ * to serve.
  */
 #ifndef CAIRN_REPLICATION_MEMBERSHIP_VERSION_H
 #define CAIRN_REPLICATION_MEMBERSHIP_VERSION_H
@@ -21,10 +26,13 @@ uint8_t version_logged(const struct membership *m);
 /* Returns the version_logged in the node's last probe or report, or RELEASE_UNKNOWN. */
 uint8_t version_logged_at(const struct membership *m, uint8_t node);
 
-/* Returns whether the node's release is older than version_logged. */
+/* Returns whether the node's release is older than the floor or than version_logged. */
 bool version_refuses(const struct membership *m, uint8_t node);
 
 /* ---- for the view service -------------------------------------------------------------------- */
+
+/* Returns whether the agreed state has a view whose version is below the floor. */
+bool version_withholds_view(const struct membership *m);
 
 /* Notes the release that the message announces. Returns false if the message is refused. */
 bool version_admits(struct membership *m, const struct membership_event *ev);

@@ -7,10 +7,10 @@
  *  36  u32 rtt_us, by node           64  u8 flags (REPORT_*)  65 seen  66 stuck  67 heard
  *  68  raft_nodes   69  part, 3 bytes (usage.c)
  *  The index field of the Raft message holds raft_voters. In a REPORT and in a QUESTION, the low
- *  byte of the id field holds the sender's release, and the next byte its version_logged. Release
- *  0.3.0 sends zero in that field and ignores it. The same applies to a REPORT's commit field,
- *  which holds the heartbeat interval that the sender offers, in nanoseconds (cadence.h).
- *  Both terms and the upper bytes of the index hold its capacity (capacities_to_report).
+ *  byte of the id field holds the sender's release, and the next byte its version_logged. A
+ *  REPORT's commit field holds the heartbeat interval that the sender offers, in nanoseconds
+ *  (cadence.h). Both terms and the upper bytes of the index hold its capacity
+ *  (capacities_to_report).
  *  Bytes 2 to 7 of a REPORT's id field hold u8 stalls, u8 follows and u32 disk_wait_us.
  * GRANT (40 bytes, plus the state if there is one)
  *   0  u64 seq     8  u64 sent_ns    16  u64 conf_index      24  u32 floor   28  conf, 4 bytes

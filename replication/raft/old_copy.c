@@ -12,7 +12,7 @@
  * acknowledges nothing, and until it is trusted it does not vote. It asks READ like any
  * follower that wants to read (6.4), and says what for: a leader that has no room for an entry of
  * its own term, and waits for this very node to make some, cannot answer reads. Its last entry will
- * do: whatever was committed is not behind that. Leaders of earlier releases answer as to any read.
+ * do: whatever was committed is not behind that.
  *
  * Of two voters the other one was part of every decision, and has everything: this node votes for
  * it, and counts for it, at once. It takes the other one's word that they are two (RAFT_PAIR): the

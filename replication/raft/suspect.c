@@ -59,7 +59,7 @@ bool raft_suspect_pump(struct raft *r, struct raft_actions *a)
 		return false;
 	if (!raft_room(a))
 		return true;
-	/* Release 0.3.0 ignores a response with RAFT_REJECT instead of counting it. */
+	/* The leader does not count a response that has RAFT_REJECT. */
 	m = raft_send(r, a, raft_bit(r->leader), RAFT_HEARTBEAT_ACK);
 	m->flags = RAFT_REJECT | RAFT_SUSPECT | raft_suspect_flag(r);
 	m->id = r->beat_round;

@@ -8,14 +8,9 @@
 bool shard_delete_is(const struct command *c);
 /* shard_delete_make: c becomes one, for that version; value stays the caller's. */
 void shard_delete_make(struct command *c, struct op_ts named, uint8_t value[WIRE_DELV_BYTES]);
-struct op_ts shard_delete_named(const struct command *c);
-/* shard_delete_answer: what to tell its client. */
-void shard_delete_answer(const struct replica *r, struct op_ts named, struct wire_message *m);
 /* shard_delete_take: one that has come to this leader. */
 void shard_delete_take(struct raft_shard *rs, struct request_id request_id, const uint8_t *data,
 		       uint32_t bytes);
-/* Examines the undecided entries for a key again, after this entry for it was appended. */
-void shard_delete_wake(struct raft_shard *rs, const uint8_t *data, uint32_t bytes);
 /* shard_delete_wanted: one needs the entry of a key; _decide: here it is. */
 bool shard_delete_wanted(struct raft_shard *rs, struct wire_message *ret_wanted);
 void shard_delete_decide(struct replica *r, const struct entry *e, struct actions *a);

@@ -5,7 +5,6 @@
 #define HELLO_STATE 47u /* offset of the flags below */
 #define STATE_BITS  2u	/* the other bits of that byte hold replica_limits.backlog_log2 */
 
-/* Two flags. Release 0.2.0 never sets both, and takes a node that does for a lagging one. */
 #define HELLO_UP_TO_DATE 0x1u
 #define HELLO_STALE_DISK 0x2u
 

@@ -128,7 +128,7 @@ bool raft_shard_applies_recovered(const struct replica *r)
 }
 
 /*
- * Replays a RESET record, with which release 0.1.0 erased a shard before a full snapshot. The Raft
+ * Replays a RESET record, with which an old log erases a shard before a full snapshot. The Raft
  * log remains, and with it the vote that the other nodes may need to elect a donor.
  */
 static void recover_reset(struct replica *r)
@@ -151,7 +151,7 @@ static void recover_reset(struct replica *r)
 #define STATE_BLANK    0x04u	    /* the shard has no records and may still bootstrap */
 #define STATE_AHEAD    0x08u	    /* raft_shard.pruned_ahead */
 #define STATE_LOCK     0x10u	    /* raft_shard.pruned_lock */
-#define STATE_HARMLESS 0x20u	    /* !raft_shard.pruned_input; releases before 0.4.0 write 0 */
+#define STATE_HARMLESS 0x20u	    /* !raft_shard.pruned_input; 0 in old logs */
 #define AT_ENTRIES     (1ull << 61) /* cursor base of entries, which follow the headers */
 #define AT_SESSIONS    (1ull << 62) /* cursor base of sessions: slot << 16 | outcome */
 

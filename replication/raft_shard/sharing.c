@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "replication/raft_shard/raft_shard_priv.h"
 
-/* In a HELLO: u64 index, then a u32 for each resource. Release 0.3.0 sends zeros. */
+/* In a HELLO: u64 index, then a u32 for each resource. */
 #define HELLO_INDEX  24u
 #define HELLO_CHARGE 32u
 #define MARK	     1u /* in log_term, which a plain acknowledgement does not use */

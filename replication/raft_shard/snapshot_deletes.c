@@ -18,7 +18,7 @@
  * restart leads to a full pass.
  *
  * The `id` of a HELLO holds the start of the pass and the flags below. Its version is the donor's
- * applied index or the receiver's report. Releases before 0.3.0 send zeros and ignore both fields.
+ * applied index or the receiver's report.
  */
 #include "replication/raft_shard/raft_shard_priv.h"
 

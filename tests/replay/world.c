@@ -537,7 +537,7 @@ static void client_send(struct world *w, uint32_t node, uint32_t client,
 static void send_request(struct world *w, uint32_t node, uint32_t client, uint32_t id)
 {
 	struct world_client *c = &w->client[client];
-	uint8_t first[WIRE_OPEN_BYTES] = { 0 };
+	uint8_t first[WIRE_OPEN_BYTES] = { [WIRE_OPEN_RELEASE] = RELEASE_FLOOR };
 	struct wire_message open = { .type = WIRE_OPEN,
 				     .id = CLIENT_NUMBER + client,
 				     .value = first,

@@ -72,6 +72,13 @@ struct plan_overlap {
 	uint32_t drain_ppm, lost_tail_ppm, corruption_ppm, disk_loss_ppm; /* chances per fault */
 };
 
+/* Until they restart, the founders report the floor as their release. */
+enum plan_upgrade {
+	UPGRADE_NONE,
+	UPGRADE_FROM_FLOOR,
+	UPGRADE_WITHOUT_QUOTA, /* they report no capacity either, so the data can outgrow a node */
+};
+
 struct plan {
 	uint64_t switches; /* that produced this plan; a trace does not keep them */
 	uint8_t nodes;
@@ -99,7 +106,7 @@ struct plan {
 	struct plan_fault unsafe_recovery, worker_change; /* sim_recovery.h, sim_workers.h */
 	bool fatal_damage;   /* disk faults are injected even if the cluster cannot survive them */
 	uint32_t power_ppm;  /* share of the crashes that stop the machine (sim_trust.h) */
-	uint8_t upgrade;     /* the release that the founders report until they restart, or 0 */
+	uint8_t upgrade;     /* enum plan_upgrade */
 	bool lossy_disks;    /* [cluster] lossy_disks = 1 */
 	bool keeps_damaged;  /* a node restarts on a disk that has lied, as it does in production */
 	uint32_t attack_ppm; /* per frame; if not 0, the cluster authenticates (sim_adversary.h) */

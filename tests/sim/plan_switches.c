@@ -575,7 +575,8 @@ static void cut_power(struct plan *p, struct rng *r)
 
 static void start_outdated(struct plan *p, struct rng *r)
 {
-	p->upgrade = (uint8_t)PICK(r, RELEASE_0_3_0, RELEASE_0_4_0, RELEASE_0_4_0);
+	p->upgrade =
+		(uint8_t)PICK(r, UPGRADE_WITHOUT_QUOTA, UPGRADE_FROM_FLOOR, UPGRADE_FROM_FLOOR);
 }
 
 static void distrust_flushes(struct plan *p, struct rng *r)

@@ -207,9 +207,7 @@ void sim_flood_note_reserve(struct sim *s, const struct worker *w)
 	for (uint16_t i = 0; s->plan.flood_ops != 0 && i < w->base.shard_count; i++) {
 		const struct replica *r = w->base.own[i];
 
-		s->flood->lacked_reserve |=
-			reserve_level(r) < RESERVE_TTL ||
-			(reserve_is_in_use(r) && replica_view(r)->version != RELEASE_CURRENT);
+		s->flood->lacked_reserve |= reserve_level(r) < RESERVE_TTL;
 	}
 }
 

@@ -68,7 +68,7 @@ static void start_client(struct sim *s, uint32_t index)
 		.shard_count = s->plan.shards,
 		.merge_reads = s->plan.merges && index % 4 != 3,
 		.follow_leaders = routes(s, index),
-		.release = index == 1 && s->plan.large_ppm != 0 ? RELEASE_0_3_0 : RELEASE_CURRENT,
+		.release = index == 1 && s->plan.large_ppm != 0 ? RELEASE_FLOOR : RELEASE_CURRENT,
 		.servers_unused = s->plan.service.witness == 0
 					  ? 0
 					  : (uint8_t)(1u << (s->plan.service.witness - 1)),

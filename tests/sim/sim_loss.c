@@ -123,8 +123,7 @@ static void track_memory(struct sim *s, uint8_t node, const struct membership *m
 	struct sim_loss_node *l = &s->loss.node[node];
 	const struct worker *w = s->node[node].worker[0].worker;
 
-	if (!is_member(s, node, &m->view) || m->view.read_only ||
-	    !release_supports(m->view.version, FEATURE_LOSS_EVIDENCE)) {
+	if (!is_member(s, node, &m->view) || m->view.read_only) {
 		l->pending_incarnation = 0;
 	} else if (l->pending_incarnation != s->node[node].incarnation) {
 		remember(s, node, m);

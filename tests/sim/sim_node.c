@@ -148,7 +148,7 @@ uint8_t sim_node_release(const struct sim *s, uint8_t node)
 
 	if (p->upgrade == 0 || node >= p->service.founders || s->node[node].lives > 1)
 		return RELEASE_CURRENT;
-	return p->lossy_disks ? RELEASE_0_4_0 : p->upgrade; /* 0.3.0 lacks that setting */
+	return RELEASE_FLOOR;
 }
 
 /* A joining node knows only its own address, until a move is announced (sim_move.h). */
@@ -176,7 +176,9 @@ static void service_config(const struct sim *s, uint8_t node, struct worker_conf
 	c->membership = (struct membership_config) {
 		.seed = rng_mix(c->seed + 2),
 		.heartbeat_ns = p->heartbeat_ns,
-		.idle_ns = sim_node_release(s, node) == RELEASE_0_3_0 ? 0 : p->idle_ns,
+		.idle_ns = p->idle_ns,
+		.omits_capacity = s->plan.upgrade == UPGRADE_WITHOUT_QUOTA &&
+				  sim_node_release(s, node) != RELEASE_CURRENT,
 		.election_ns = p->election_ns,
 		.lease_ns = p->lease_ns,
 		.detect_ns = p->detect_ns,

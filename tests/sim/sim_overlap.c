@@ -172,8 +172,7 @@ uint64_t sim_overlap_draw(struct sim *s)
 	victim = draw_victim(s);
 	if (b->has_blackout || s->now_ns < b->restarts_end_ns)
 		return continue_blackout(s, victim);
-	if (b->faults_left == 0 && membership_supports(&s->service.newest, FEATURE_LOSS_EVIDENCE) &&
-	    rng_chance(r, s->plan.overlap.lost_tail_ppm)) {
+	if (b->faults_left == 0 && rng_chance(r, s->plan.overlap.lost_tail_ppm)) {
 		uint64_t ahead_ns = election_ns * rng_range(r, 5, 12);
 
 		/* The writes until the blackout miss a minority, unless the victim is a witness. */

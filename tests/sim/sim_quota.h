@@ -12,11 +12,10 @@ struct sim;
 struct worker;
 
 struct sim_quota {
-	uint64_t
-		absent_ns; /* when a worker last ran in a view of a cluster version without quota */
-	bool was_exceeded; /* such a worker has held more than the smallest node can */
-	uint8_t enlarged;  /* bitmap of the nodes whose size the operator has doubled */
-	uint8_t failures[NODES_MAX];	 /* how often each node has reported that it is too small */
+	uint64_t absent_ns;	     /* when a worker last ran without a quota */
+	bool was_exceeded;	     /* such a worker has held more than the smallest node can */
+	uint8_t enlarged;	     /* bitmap of the nodes whose size the operator has doubled */
+	uint8_t failures[NODES_MAX]; /* how often each node has reported that it is too small */
 	uint32_t failed_life[NODES_MAX]; /* sim_node.lives at its last report */
 	bool lagged;			 /* before the current poll; see lags() */
 	uint64_t live_bytes;		 /* in the log before the current poll */

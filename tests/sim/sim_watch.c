@@ -227,9 +227,6 @@ static void on_manifest(struct sim *s, const struct wire_header *h, const struct
 
 	if (m->id != 0) { /* a fragment, of the sequence record's */
 		s->wide_batches += (uint32_t)m->id == 0;
-		if (!release_supports(sim_node_release(s, h->to), FEATURE_WIDE_BATCHES) &&
-		    s->node[h->to].incarnation == h->to_incarnation)
-			sim_violation(s, "M-VERSION: old node %u is sent a wide manifest", h->to);
 		return;
 	}
 	f->ts = m->ts;
@@ -700,19 +697,9 @@ static bool is_about_body(const struct wire_message *m)
 	return m->type == WIRE_WANT || m->type == WIRE_PIECE;
 }
 
-static bool has_long_value(const struct wire_message *m)
-{
-	return wire_has_request_id(m->type) && m->value_bytes > VALUE_BYTES_MAX &&
-	       value_is_long((struct value) { m->value, m->value_bytes, m->flags });
-}
-
 static void message(struct sim *s, uint16_t port, const struct wire_header *h,
 		    const struct wire_message *m)
 {
-	if (has_long_value(m) && h->kind == WIRE_PEER &&
-	    !release_supports(sim_node_release(s, h->to), FEATURE_LONG_VALUES) &&
-	    s->node[h->to].incarnation == h->to_incarnation)
-		sim_violation(s, "M-VERSION: node %u of release 0.3.0 is sent a long value", h->to);
 	switch (h->kind) {
 	case WIRE_PEER:
 		peer_frame(s, (uint8_t)port, h, m);
@@ -816,10 +803,6 @@ void sim_watch_frame(void *sim, uint16_t port, const uint8_t *data, uint32_t byt
 			sim_violation(s, "port %u sends a message that is none", port);
 			return;
 		}
-		if (list_is_possible(m.type) && m.value_bytes != 0 &&
-		    !release_supports(sim_node_release(s, h.to), FEATURE_MESSAGE_LISTS) &&
-		    s->node[h.to].incarnation == h.to_incarnation)
-			sim_violation(s, "M-VERSION: old node %u is sent a list", h.to);
 		do
 			message(s, port, &h, &m);
 		while (list_next(&m));

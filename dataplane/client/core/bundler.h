@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * A client's side of bundles (bundle.h). It sits between a client core and its transport, and
- * performs no I/O. It probes only nodes of release 0.3.0 or later, and only while it is busy. A
+ * performs no I/O. It probes nodes only while it is busy. A
  * transport that does not use it never receives a bundle. The same probes detect a path that
  * silently drops full-sized datagrams (datagram_max_on_timeout).
  */

@@ -198,7 +198,7 @@ struct client_completion {
 	enum durability durability;
 	uint8_t server; /* that answered, or was asked last */
 	bool to_leader; /* it started at its shard's leader, whatever client_op.server said */
-	/* which node that is; CLIENT_NODE_UNKNOWN: it never answered; OLD_RELEASE: whose that is */
+	/* which node that is; CLIENT_NODE_UNKNOWN: it never answered */
 	uint8_t node;
 	struct op_ts ts; /* the key's version; {0,0} when nothing is known */
 	int64_t number;	 /* INCR, EDIT: edit.h; GET: OK: ms left, 0: no deadline; TOO_LARGE: bytes,

@@ -4,7 +4,7 @@
  *
  * A node takes only what is addressed to it, and its number is not known before it has answered.
  * A client that was told of some nodes only asks the first that answers for the others' addresses,
- * one in each OPEN, first for its own. Nodes of older releases tell nothing.
+ * one in each OPEN, first for its own.
  * What the addresses are good for the caller decides.
  */
 #include "dataplane/client/core/core_priv.h"

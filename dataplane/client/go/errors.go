@@ -31,7 +31,7 @@ var (
 	ErrNotANumber = errors.New("cairn: the value is not a 64-bit decimal integer")
 	ErrOverflow   = errors.New("cairn: the sum would overflow a signed 64-bit integer")
 	ErrBadRequest = errors.New("cairn: bad request")
-	ErrOldRelease = errors.New("cairn: a node's release does not support the request; upgrade all nodes")
+	ErrOldRelease = errors.New("cairn: the nodes and this library are more than one release apart; upgrade the older side")
 )
 
 // statusClosed is not a status of libcairn. It ends the calls that are in flight during Close.

@@ -55,8 +55,8 @@ struct cairn_lease_info {
  * These calls block for at most the handle's timeout. They return NOT_FOUND if the lease has ended
  * or never existed, and DENIED if it belongs to another credential.
  *
- * - cairn_lease_grant creates a lease. It returns BAD_REQUEST if the TTL is out of range, and
- *   OLD_RELEASE while a node runs a release before 0.3.0. It never returns UNKNOWN.
+ * - cairn_lease_grant creates a lease. It returns BAD_REQUEST if the TTL is out of range. It never
+ *   returns UNKNOWN.
  * - cairn_lease_renew restarts the TTL with one write. After UNKNOWN, call it again.
  * - cairn_lease_revoke ends the lease and returns when its keys are deleted. If the lease holds a
  *   lock, that takes until the holder releases it or one TTL has passed. After UNKNOWN, the call

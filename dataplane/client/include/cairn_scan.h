@@ -57,7 +57,7 @@ struct cairn_found {
  * valid until the next call. After an error the scan keeps its position, and the next call retries:
  *
  *   CAIRN_NOT_SERVING  no node served the request within the handle's timeout
- *   CAIRN_OLD_RELEASE  no reachable node supports scans
+ *   CAIRN_OLD_RELEASE  the nodes or this library must be upgraded
  *   CAIRN_BUSY         operations_max is reached; collect results first
  *   CAIRN_TOO_LARGE    a key does not fit the path MTU
  *   CAIRN_CONFLICT     the handle has moved to a recovered cluster; start a new scan
@@ -98,8 +98,8 @@ struct cairn_range_options {
  * returns a constant text that explains why, or NULL for valid options.
  *
  * Use cairn_scan_next and cairn_scan_close on the result. A range has no cairn_scan_place, which
- * writes an empty text. It fails with CAIRN_OLD_RELEASE if all reachable nodes are older than
- * 0.5.0, and with CAIRN_BUSY if they are still indexing their keys after the handle's timeout.
+ * writes an empty text. It fails with CAIRN_BUSY if the nodes are still indexing their keys after
+ * the handle's timeout.
  *
  * A range returns only committed writes, so cairn_scan_next fails like a GET at a key that is
  * undecided in a read-only cluster. After such a failure, cairn_range_skip omits the key, sets

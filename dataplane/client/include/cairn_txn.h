@@ -94,7 +94,7 @@ struct cairn_txn_result {
 	struct cairn_item *items; /* one for each operation of the executed branch */
 	size_t item_count;
 	uint32_t failed_op; /* NOT_A_NUMBER, OVERFLOW: the operation's index in its branch */
-	uint32_t node;	    /* OLD_RELEASE: the node to upgrade first */
+	uint32_t node;	    /* OLD_RELEASE: the node that refused, or CAIRN_ANY_SERVER */
 };
 
 /*
@@ -112,7 +112,7 @@ struct cairn_txn_result {
  *   TOO_LARGE               a limit above, or a limit of cairn_put or cairn_put_ttl, was exceeded
  *   NOT_A_NUMBER, OVERFLOW  an INCR failed
  *   BUSY                    other transactions held the keys until the timeout
- *   OLD_RELEASE             a node runs a release before 0.2.0
+ *   OLD_RELEASE             the nodes or this library must be upgraded
  *   NO_SPACE, NOT_SERVING, DENIED
  *
  * Releasing the locks can take up to one second beyond the timeout.

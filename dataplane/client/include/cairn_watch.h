@@ -56,7 +56,7 @@ struct cairn_event {
  *
  * Any other result is final:
  *
- *   OLD_RELEASE  a node runs a release before 0.2.0; cairn_watch_node returns which
+ *   OLD_RELEASE  a node must be upgraded; cairn_watch_node returns which
  *   DENIED       the credential may not read all of the watched keys
  *   TOO_LARGE    a key or value does not fit the path MTU
  *   CONFLICT     the cluster was recovered or created again, so the events so far are invalid

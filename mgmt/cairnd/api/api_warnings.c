@@ -16,6 +16,8 @@
 #include "mgmt/cairnd/node/verification.h"
 #include "mgmt/cairnd/supervision/backups.h"
 
+#define OUTDATED_CLIENT_NS 600000000000ull /* for how long health reports such a client */
+
 __attribute__((format(printf, 3, 4))) static void warn(json_t *list, enum problem_id id,
 						       const char *format, ...)
 {
@@ -423,6 +425,18 @@ static void say_copies(const struct api_view *view, json_t *list)
 	add_problem(list, &p);
 }
 
+static void say_outdated_client(const struct api_view *view, json_t *list)
+{
+	const struct control_event *note = &view->outdated_client;
+	struct problem p = { .id = PROBLEM_UPGRADE_UNFINISHED };
+
+	if (note->at_ns == 0 || view->now_ns > note->at_ns + OUTDATED_CLIENT_NS)
+		return;
+	cluster_outdated_client_text((uint32_t)note->value, p.text, sizeof(p.text));
+	problem_cure(&p, "upgrade that client, or stop it");
+	add_problem(list, &p);
+}
+
 json_t *api_notices(const struct api_view *view)
 {
 	json_t *list = json_array();
@@ -455,6 +469,7 @@ json_t *api_notices(const struct api_view *view)
 			     "lossy disk alone");
 		cluster_pauses(&look, warn_text, list);
 		cluster_version_notice(&look, warn_text, list);
+		say_outdated_client(view, list);
 		api_auth_notices(view, list);
 	}
 	return api_complete_fixes(view, list);

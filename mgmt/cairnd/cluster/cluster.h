@@ -62,8 +62,7 @@ void cluster_other_engine_text(const struct cluster_look *look, char out[PROBLEM
 /* cluster_quorum: a majority of the voters was heard, and leads or gives leases. */
 bool cluster_quorum(const struct cluster_look *look);
 
-/* Returns the name of the node's release, as far as its messages show it. */
-const char *cluster_release_text(const struct cluster_look *look, uint8_t node);
+void cluster_outdated_client_text(uint32_t ip, char *out, size_t bytes);
 
 /* Returns the bitmap of the nodes that keep the cluster version below this node's release. */
 uint8_t cluster_version_holders(const struct cluster_look *look);

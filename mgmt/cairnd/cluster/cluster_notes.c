@@ -60,6 +60,7 @@ static const struct {
 			    false },
 	[NOTE_VERSION] = { .name = "version" },
 	[NOTE_OUTDATED] = { .name = "outdated" },
+	[NOTE_OUTDATED_CLIENT] = { .name = "outdated_client" },
 	[NOTE_MOVED] = { "moved", "%s has a new address", true, false },
 	[NOTE_NAMED] = { "named", "%s has a new name", true, false },
 	[NOTE_FRAMES] = { "frames", "the path MTU to %s is %llu bytes", true, true },
@@ -92,6 +93,17 @@ static void place_text(const struct control_event *e, const char *node, char *ou
 		snprintf(out, bytes, "%s has a new address: %s (previously %s)", node, now, before);
 	else
 		snprintf(out, bytes, "ignoring a sender at %s that claims to be %s", now, node);
+}
+
+void cluster_outdated_client_text(uint32_t ip, char *out, size_t bytes)
+{
+	char address[16];
+
+	config_ip_text(ip, address);
+	snprintf(out, bytes,
+		 "refused a client at %s that is older than release %s: upgrade its libcairn or "
+		 "cairnctl",
+		 address, release_name(RELEASE_FLOOR));
 }
 
 /* Only the leader notes why a node was excluded, so the view's own event names the node. */
@@ -134,10 +146,10 @@ const char *cluster_note_text(const struct membership_state *state, const struct
 	else if (e->note == NOTE_VERSION)
 		snprintf(out, bytes, "the cluster version is now %s", release_name((uint8_t)value));
 	else if (e->note == NOTE_OUTDATED)
-		snprintf(out, bytes, "refusing %s, which runs release %s: %s", node,
-			 release_name((uint8_t)value),
-			 value < RELEASE_OLDEST_PEER ? "stop all nodes and upgrade them together"
-						     : "upgrade that node");
+		snprintf(out, bytes, "refusing %s, which runs release %s: upgrade that node", node,
+			 release_name((uint8_t)value));
+	else if (e->note == NOTE_OUTDATED_CLIENT)
+		cluster_outdated_client_text((uint32_t)value, out, bytes);
 	else if (e->note == NOTE_COMMAND)
 		snprintf(out, bytes, "operator command applied: %s %s",
 			 command_name((uint8_t)value),

@@ -303,7 +303,7 @@ static void tell_outdated(const struct cluster_look *look, const struct reasons 
 {
 	const struct membership_state *s = cluster_agreed(look);
 	uint8_t logged = look->service->peer[look->service->node].version_logged;
-	uint8_t required = (uint8_t)max_u32(membership_version(s), logged);
+	uint8_t required = (uint8_t)max_u32(max_u32(s->version, logged), RELEASE_FLOOR);
 	char name[NODE_TEXT_BYTES];
 
 	for (uint8_t n = 0; n < NODES_MAX; n++) {
@@ -313,7 +313,7 @@ static void tell_outdated(const struct cluster_look *look, const struct reasons 
 			continue;
 		tell(r, PROBLEM_OUTDATED_NODE,
 		     "%s is refused: it runs release %s, but %s or later is required",
-		     cluster_node_text(s, n, name), cluster_release_text(look, n),
+		     cluster_node_text(s, n, name), release_name(p->release),
 		     release_name(required));
 	}
 }

@@ -57,6 +57,8 @@ static void take_events(struct service *s, uint64_t now_ns, bool may_wait)
 			events_log(&s->events);
 			if (list[i].note == NOTE_STRAY && list[i].node < NODES_MAX)
 				s->stray[list[i].node] = (uint32_t)list[i].value;
+			if (list[i].note == NOTE_OUTDATED_CLIENT)
+				s->outdated_client = list[i];
 			if (list[i].note == NOTE_MOVED && list[i].node == s->config->node_id)
 				s->former_ip = (uint32_t)(list[i].value >> 32);
 		}

@@ -28,6 +28,7 @@ struct service {
 	uint8_t disconnected[NODES_MAX];
 	uint32_t stray[NODES_MAX]; /* who says to be that node speaks from there; 0: nobody */
 	uint32_t former_ip;	   /* this node had that address before; 0: none is known */
+	struct control_event outdated_client; /* the last NOTE_OUTDATED_CLIENT, or zeros */
 	uint64_t leaderless_ns;	   /* engine raft: since when some shard here has no leader; 0 */
 	bool leaderless;	   /* for longer than an election takes */
 	uint64_t quorum_since_ns;  /* 0 without a quorum */

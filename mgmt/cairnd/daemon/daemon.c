@@ -66,6 +66,7 @@ void daemon_look(struct daemon *d, struct api_view *ret_view)
 		.disconnected = d->service.disconnected,
 		.stray = d->service.stray,
 		.former_ip = d->service.former_ip,
+		.outdated_client = d->service.outdated_client,
 		.sender = &d->sender.problem,
 		.keys = down_sender_refresh_keys(&d->sender),
 		.small = &d->small,

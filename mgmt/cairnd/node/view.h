@@ -40,9 +40,10 @@ struct api_view {
 	const struct problem *port;    /* the port is missing */
 	const struct problem *metrics; /* why the metrics port is closed */
 	const struct monitor *monitor;
-	const struct growth *growth; /* of the live data in the log */
-	uint32_t former_ip;	     /* this node's address according to its log, or 0 */
-	uint64_t now_ns;	     /* CLOCK_MONOTONIC, as in the region */
+	const struct growth *growth;	      /* of the live data in the log */
+	uint32_t former_ip;		      /* this node's address according to its log, or 0 */
+	struct control_event outdated_client; /* the last such note, or zeros */
+	uint64_t now_ns;		      /* CLOCK_MONOTONIC, as in the region */
 	uint64_t unix_s;
 	uint64_t backup_s;	 /* Unix time of the last backup, or 0 */
 	uint64_t restorable_s;	 /* likewise for the last state of a continuous backup */

@@ -34,8 +34,6 @@ struct kv_reason kv_lease_reason(enum cairn_status status)
 		r.text =
 			"the credential is missing, unknown or revoked, lacks a permission, or did "
 			"not grant the lease";
-	} else if (status == CAIRN_OLD_RELEASE) {
-		r.text = "leases require release 0.3.0 on all nodes; nothing was changed";
 	} else if (status == CAIRN_TOO_LARGE) {
 		r.text = "a lease may have 1024 keys, and each has the size limits of a key with a "
 			 "TTL; nothing was changed";

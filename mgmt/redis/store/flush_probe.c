@@ -100,9 +100,8 @@ static void answered(struct backend_waiter *w, const struct cairn_result *r)
 	if (r->value_bytes < SCAN_HEAD_BYTES)
 		request(l, r->version.node, cursor);
 	else if (!scan_item_read(r->value, r->value_bytes, &offset, &item) || item.unsure ||
-		 item.key_bytes < FLUSH_REPORT_BYTES)
-		end_lane(l, OUTCOME_OLD_RELEASE);
-	else if (!take_report(l, flush_report_decode(item.key), cursor))
+		 item.key_bytes < FLUSH_REPORT_BYTES ||
+		 !take_report(l, flush_report_decode(item.key), cursor))
 		retry(l);
 	else if (l->missing != 0)
 		request(l, (uint32_t)__builtin_ctz(l->missing), (struct op_ts) { 0 });

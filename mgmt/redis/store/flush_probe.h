@@ -35,7 +35,7 @@ struct flush_probe {
 
 /*
  * Waits until all those nodes have stopped the marker's edits. Ends with OUTCOME_BUSY if that takes
- * beyond end_ns, or with OUTCOME_OLD_RELEASE if one of them cannot report.
+ * beyond end_ns.
  */
 void flush_probe_start(struct flush_probe *p, uint64_t end_ns,
 		       void (*done)(struct flush_probe *p, enum outcome outcome));

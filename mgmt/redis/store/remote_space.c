@@ -6,8 +6,6 @@
 
 #define INTERVAL_NS (5 * NSEC_PER_MSEC)
 #define RETRY_NS    (100 * NSEC_PER_MSEC)
-/* A node before 0.5.0 walks its store for each request. */
-#define OLD_NODE_NS (10000 * NSEC_PER_MSEC)
 
 #define VALID_NS (5 * NSEC_PER_SEC)
 
@@ -29,7 +27,7 @@ static void page(struct walk *w, const struct scan_item *items, uint32_t count)
 
 	if (count != 1 || items->key_bytes != CLIENT_SPACE_BYTES || load_u64(items->key) == 0) {
 		s->last.space.measured_ns = 0;
-		end(s, OLD_NODE_NS);
+		end(s, RETRY_NS);
 		return;
 	}
 	for (size_t r = 0; r < RESOURCE_COUNT; r++)

@@ -77,12 +77,11 @@ bool reserve_is_open(const struct replica *r, const struct wire_message *m);
  * key. For such a request, reserve_keeps_charge returns whether it needs no space at any member.
  * `e` is the key's entry, or NULL.
  */
-bool reserve_may_overwrite(const struct replica *r, const struct wire_message *m);
+bool reserve_may_overwrite(const struct wire_message *m);
 bool reserve_keeps_charge(const struct wire_message *m, const struct entry *e);
 
 /* Returns false if reserve_judge refuses the request whatever the state of the reserve. */
-bool reserve_may_admit(const struct replica *r, const struct wire_message *m,
-		       const struct entry *e);
+bool reserve_may_admit(const struct wire_message *m, const struct entry *e);
 
 /* Decides on an update in a full cluster. Returns OK, NO_SPACE, or BUSY if a shadow is full. */
 enum status reserve_judge(const struct replica *r, const struct wire_message *m,

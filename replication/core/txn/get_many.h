@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * The multi-get: one request that reads several keys of one worker at one instant
- * (docs/design/transactions.md, Snapshot reads). Nodes know it from release 0.3.0 on.
+ * (docs/design/transactions.md, Snapshot reads).
  *
  * WIRE_GET_MANY
  *   key      any key of the frame's shard. It only routes the request.
@@ -20,7 +20,7 @@
  *   GET_MANY_PLAIN    u64 version, u32 writer, u16 length, the value
  *   GET_MANY_TIMED    the same, with the u64 remaining TTL in milliseconds before the value
  *
- * With the flag GET_MANY_MERGED (FEATURE_MERGED_READS), the keys are independent GETs and form no
+ * With the flag GET_MANY_MERGED, the keys are independent GETs and form no
  * snapshot. The request's key and version are unused. Each VALUES message is complete in itself: it
  * has the head above and whole items, `writer` is the index of its first key, and `durability` is
  * that of a GET's result. Every key gets an item, and an absent one has this kind:

@@ -23,7 +23,7 @@ struct sequence_role replica_sequence_role(const struct replica *r);
 struct sequence_terms {
 	bool may_start;	       /* it serves, and all replicas are reachable */
 	bool has_space;	       /* on all replicas */
-	bool is_understood;    /* every node has announced release 0.3.0 or later */
+	bool is_understood;    /* every node has announced its release */
 	bool may_time;	       /* replica_sequence_clock may be called */
 	uint32_t requests_max; /* in one batch */
 	uint64_t deleted;      /* bounds the tombstones and version floors of all replicas */

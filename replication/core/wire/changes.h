@@ -15,10 +15,11 @@
 #include "replication/core/wire/wire.h"
 
 /* Flags of the request. */
-#define CHANGES_KEY   0x01u /* watches a single key, whose changes are reported as gaps */
-#define CHANGES_LOCKS 0x04u /* reports write locks instead of changes; the prefix must be empty */
-#define CHANGES_PAUSE 0x08u /* with CHANGES_LOCKS: briefly keeps new transactions from starting */
-#define CHANGES_ALL   0x02u /* with CHANGES_LOCKS: reports every update other than an expiry */
+#define CHANGES_KEY    0x01u /* watches a single key, whose changes are reported as gaps */
+#define CHANGES_LOCKS  0x04u /* reports write locks instead of changes; the prefix must be empty */
+#define CHANGES_PAUSE  0x08u /* with CHANGES_LOCKS: briefly keeps new transactions from starting */
+#define CHANGES_HIDDEN 0x10u /* with CHANGES_LOCKS: has no effect, but 0.7.0 requires it */
+#define CHANGES_ALL    0x02u /* with CHANGES_LOCKS: reports every update other than an expiry */
 
 /*
  * A request with CHANGES_ALL and a value is no poll, but pauses the shard's writes on all nodes.

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Consecutive ACKs, or consecutive VALs, travel as one message (FEATURE_MESSAGE_LISTS). Its head
+ * Consecutive ACKs, or consecutive VALs, travel as one message. Its head
  * and key are those of the first, and its value lists the others: ACK  u64 version, u32 writer, u64
  * id VAL  u64 version, u32 writer, u16 key length, the key The worker builds and splits these
  * lists, so a replica sees only single messages.

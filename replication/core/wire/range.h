@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * The forms of SCAN (scan.h) that use a node's ordered index. All need FEATURE_RANGES.
+ * The forms of SCAN (scan.h) that use a node's ordered index.
  *
  * WIRE_BY_KEY lets the node list the keys in byte order. If it does, the cursor's position is
  * SCAN_BY_KEY, and the next request's value is the last key of the response, without the prefix

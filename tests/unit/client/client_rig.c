@@ -118,7 +118,7 @@ struct wire_message opened(const struct rig *r, uint8_t value[WIRE_OPEN_BYTES], 
 		.type = WIRE_OPENED,
 		.id = nonce,
 		.ts.version = r->remembers_ns,
-		.prior = (uint32_t)r->leader_hint << WIRE_LEADER_SHIFT,
+		.prior = RELEASE_FLOOR | (uint32_t)r->leader_hint << WIRE_LEADER_SHIFT,
 		.value = value,
 		.value_bytes = WIRE_OPEN_BYTES,
 	};

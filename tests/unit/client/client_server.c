@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <sys/socket.h>
 
+#include "dataplane/port/bundle.h"
 #include "replication/core/wire/scan.h"
 
 void server_open(struct server *s, uint8_t node)
@@ -61,7 +62,7 @@ static void reply_opened(struct server *s, const struct wire_message *open)
 	value[14] = 3;
 	value[15] = s->node;
 	store_u16(value + 16, SESSION_WINDOW);
-	value[WIRE_OPENED_KNOWS] = (uint8_t)(s->old ? 0 : WIRE_KNOWS_SCAN | WIRE_KNOWS_EDIT);
+	m.prior = s->old ? RELEASE_OUTDATED : RELEASE_FLOOR;
 	if (open->value[WIRE_OPEN_ASKS] && s->tells[s->node]) { /* whose address? */
 		uint16_t port = s->tells[open->value[WIRE_OPEN_ASKS] - 1];
 
@@ -170,7 +171,7 @@ static void serve(struct server *s, uint64_t session, const struct wire_message 
 	struct wire_message r = { .type = WIRE_RESULT, .id = m->id };
 
 	s->requests++;
-	if (s->not_serving) {
+	if (s->not_serving || m->type == WIRE_GET_MANY) { /* merged reads then go one by one */
 		r.status = STATUS_NOT_SERVING;
 	} else if (m->type == WIRE_GET) {
 		r.status = e->exists ? STATUS_OK : STATUS_NOT_FOUND;
@@ -200,6 +201,9 @@ bool server_step(struct server *s, bool block)
 
 	if (bytes < 0 || (bytes == 4 && memcmp(in, "quit", 4) == 0))
 		return false;
+	if (bundle_is_control(in,
+			      (uint32_t)bytes)) /* without an answer, the client does not bundle */
+		return true;
 	assert_int_equal(wire_header_decode(in, (uint32_t)bytes, &h), WIRE_OK);
 	s->datagrams++;
 	if (h.to != s->node)

@@ -34,7 +34,7 @@ struct server {
 	uint8_t node;
 	bool mute; /* hears, does not answer */
 	bool not_serving;
-	bool old;    /* of the release before scans */
+	bool old;    /* of a release below the floor */
 	bool closed; /* takes part, and opens no sessions: a witness, or it still copies */
 	uint32_t incarnation;
 	uint32_t origin; /* its cluster was made for that backup, and knows sessions since */

@@ -422,7 +422,7 @@ static void test_spread(void **state)
 /* What came in time counts, however late the program looks; and it looks into the socket once. */
 static void test_late_program(void **state)
 {
-	struct cairn_op op = { .kind = CAIRN_GET, .key = cairn_text("k") };
+	struct cairn_op op = { .kind = CAIRN_DEL, .key = cairn_text("k") };
 	struct server s;
 	struct cairn_result r;
 	struct cairn *c;

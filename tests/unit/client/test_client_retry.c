@@ -186,7 +186,7 @@ static void test_retry_after_restart(void **state)
 
 		assert_int_equal(r->seen[i].id, incr ? 1 : 2);
 		assert_int_equal(r->seen[i].prior, incr ? writer_make(0, 3) : 0);
-		assert_int_equal(r->seen[i].flags, incr ? WIRE_OLD : 0); /* from before */
+		assert_int_equal(r->seen[i].flags, incr ? WIRE_OLD : WIRE_PREVIOUS);
 	}
 	say(r, 0, 2, STATUS_NOT_FOUND);
 	expect(r, 2, STATUS_NOT_FOUND);
@@ -437,62 +437,17 @@ static void say_version(struct rig *r, uint8_t server, uint64_t id, enum status 
 					    .ts = { version, version ? 1 : 0 } });
 }
 
-/* Who was asked before may have begun it, and others finish it: no node can say that it is not. */
-static void test_delv_begun_elsewhere(void **state)
+static void test_delv_conflicts(void **state)
 {
 	struct rig *r = *state;
-
-	submit(r, WIRE_DELV, "k", 1);
-	expect_request(r, 0, 1, 0);
-	expect_request(r, 0, 1, 0);
-	say(r, 0, 1, STATUS_NOT_SERVING);
-	expect_request(r, 1, 1, writer_make(0, 3));
-	say_version(r, 1, 1, STATUS_CONFLICT, 9);
-	expect_request(r, 2, 1, writer_make(0, 3));
-	say(r, 2, 1, STATUS_OK);
-	expect(r, 1, STATUS_OK);
-}
-
-/*
- * A node of an earlier release answers a DELV with CONFLICT and the very version that was to go: it
- * did nothing, and another node may be able to. None can: that is said, and of which node.
- */
-static void test_delv_at_old_releases(void **state)
-{
-	struct rig *r = *state;
-
-	submit(r, WIRE_DELV, "k", 1);
-	expect_request(r, 0, 1, 0);
-	assert_int_equal(r->seen[0].type, WIRE_DELV);
-	assert_int_equal(r->seen[0].ts.version, 9);
-	say_version(r, 0, 1, STATUS_CONFLICT, 9);
-	expect_request(r, 1, 2, 0);
-	assert_int_equal(r->seen[0].ts.version, 9);
-	say_version(r, 1, 2, STATUS_OK, 10);
-	assert_int_equal(expect(r, 1, STATUS_OK).ts.version, 10);
-
-	submit(r, WIRE_DELV, "k", 2);
-	for (uint8_t server = 0; server < 3; server++) {
-		expect_none(r);
-		expect_request(r, server, 3u + server, 0);
-		say_version(r, server, 3u + server, STATUS_CONFLICT, 9);
-	}
-	assert_int_equal(expect(r, 2, STATUS_OLD_RELEASE).node, 2);
-
-	/* Asked here, decided by an older leader: it is told which. */
-	r->any = false;
-	submit(r, WIRE_DELV, "k", 3);
-	expect_request(r, 0, 6, 0);
-	say_version(r, 0, 6, STATUS_OLD_RELEASE, 2);
-	assert_int_equal(expect(r, 3, STATUS_OLD_RELEASE).node, 1);
 
 	submit(r, WIRE_DELV, "k", 4);
-	expect_request(r, 0, 7, 0);
-	say_version(r, 0, 7, STATUS_CONFLICT, 11);
+	expect_request(r, 0, 1, 0);
+	say_version(r, 0, 1, STATUS_CONFLICT, 11);
 	assert_int_equal(expect(r, 4, STATUS_CONFLICT).ts.version, 11);
 	submit(r, WIRE_DELV, "k", 5);
-	expect_request(r, 0, 8, 0);
-	say_version(r, 0, 8, STATUS_NOT_FOUND, 12);
+	expect_request(r, 0, 2, 0);
+	say_version(r, 0, 2, STATUS_NOT_FOUND, 12);
 	assert_int_equal(expect(r, 5, STATUS_CONFLICT).ts.version, 0);
 }
 
@@ -787,8 +742,7 @@ int main(void)
 		TEST(test_nobody_knows),
 		TEST(test_not_serving_moves_on),
 		TEST(test_too_large_for_one),
-		TEST(test_delv_begun_elsewhere),
-		TEST(test_delv_at_old_releases),
+		TEST(test_delv_conflicts),
 		TEST(test_reads_move_on),
 		TEST(test_nobody_there),
 		TEST(test_silent_server_is_avoided),

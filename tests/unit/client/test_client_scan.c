@@ -53,7 +53,6 @@ static void shard_after_shard(void **state)
 	struct rig *r = *state;
 	struct client_scan s = { .prefix = "ab", .prefix_bytes = 2, .flags = WIRE_COUNT };
 
-	r->knows[0] = WIRE_KNOWS_SCAN;
 	assert_int_equal(scan_submit(r, &s, true, 5), STATUS_OK);
 	for (uint16_t shard = 0; shard < 3; shard++) {
 		if (shard > 0)
@@ -97,62 +96,11 @@ static void bad_shards(void **state)
 	assert_int_equal(scan_submit(r, &s, true, 1), STATUS_BAD_REQUEST);
 }
 
-/*
- * A node of an earlier release would drop the question, and all that comes behind it in the
- * datagram: it goes to a newer node, or ends at once.
- */
-static void old_nodes_are_not_asked(void **state)
-{
-	struct rig *r = *state;
-	struct client_scan s = { 0 };
-	struct client_completion done;
-
-	r->knows[1] = WIRE_KNOWS_SCAN;
-	r->any = true;
-	r->shards = 1;
-	submit(r, WIRE_GET, "before", 1);
-	scan_submit(r, &s, true, 5);
-	submit(r, WIRE_GET, "behind", 2);
-	answer_open(r);
-	for (uint32_t gets = 0; gets < 2;) {
-		assert_true(pull(r));
-		if (r->server == 1) { /* the question has moved on */
-			struct wire_header h = reply_header(r, r->session);
-			uint8_t value[WIRE_OPEN_BYTES];
-			struct wire_message m = opened(r, value, r->seen[0].id);
-
-			assert_int_equal(r->seen[0].type, WIRE_OPEN);
-			push(r, &h, &m);
-			continue;
-		}
-		for (uint32_t i = 0; i < r->count; i++, gets++)
-			assert_int_equal(r->seen[i].type, WIRE_GET);
-	}
-	while (r->server != 1 || r->seen[0].type != WIRE_SCAN) {
-		assert_true(pull(r));
-		if (r->seen[0].type == WIRE_OPEN) {
-			struct wire_header h = reply_header(r, r->session);
-			uint8_t value[WIRE_OPEN_BYTES];
-			struct wire_message m = opened(r, value, r->seen[0].id);
-
-			push(r, &h, &m);
-		}
-	}
-	scan_answer(r, &s, 0, 0);
-	s = (struct client_scan) { 0 };
-	scan_submit(r, &s, false, 6); /* at the old one alone */
-	assert_false(pull(r));
-	done = expect(r, 6, STATUS_OLD_RELEASE);
-	assert_int_equal(done.node, 0);
-	assert_int_equal(done.ts.version, 0);
-}
-
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test_setup_teardown(shard_after_shard, setup, rig_teardown),
 		cmocka_unit_test_setup_teardown(bad_shards, setup, rig_teardown),
-		cmocka_unit_test_setup_teardown(old_nodes_are_not_asked, setup, rig_teardown),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -35,12 +35,9 @@ static void on_txn_done(void *context, struct txn *t, uint64_t tag)
 	assert_true(lease_client_takes(t));
 }
 
-/* The store has no multi-gets. It has no watches either, so waiters poll. */
+/* The store has no watches, so waiters poll. */
 static void step(void)
 {
-	rig->core[0]->sessions[0].release = RELEASE_0_3_0;
-	rig->txns[0]->many[0] =
-		(struct txn_many_server) { .unreadable = 1, .retry_ns = UINT64_MAX };
 	lease_client_poll(client, rig->now_ns);
 	lease_check(client);
 	txn_rig_step(rig);

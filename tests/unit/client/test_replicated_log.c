@@ -491,19 +491,10 @@ static void claim_trim_and_delete_work_in_a_full_store(void **state)
 	AWAIT(log_rig_keys(CLOG_KEY_ENTRY) + log_rig_keys(CLOG_KEY_HEAD) == 0);
 }
 
-static void update_spare_keys(enum wire_type type)
-{
-	for (uint8_t key = 0; key < 20; key++)
-		assert_int_equal(log_rig_call((struct client_op) {
-					 .type = type, .key = &key, .key_bytes = sizeof(key) }),
-				 STATUS_OK);
-}
-
-static void a_trim_reports_an_exhausted_reserve_until_space_is_freed(void **state)
+static void a_trim_needs_no_reserve(void **state)
 {
 	(void)state;
 	log_rig_resize(4u << 20, 64); /* too small for a reserve of keys */
-	update_spare_keys(WIRE_PUT);
 	log_rig_take_over(a);
 	log_rig_open(b, pinning, CLOG_FOR_APPLICATION);
 	AWAIT(status(b).pinned);
@@ -514,14 +505,6 @@ static void a_trim_reports_an_exhausted_reserve_until_space_is_freed(void **stat
 	log_rig_fill_store();
 	log_rig_run(50 * MS);
 	log_rig_open(c, nowhere, CLOG_FOR_APPLICATION);
-	assert_int_equal(clog_trim(c->log, CAIRN_LOG_IGNORE_PINS), CAIRN_BUSY);
-	AWAIT(c->log->trim.sweep);
-	assert_int_equal(status(c).error, CAIRN_OK); /* the first sweep may free the space */
-	AWAIT(status(c).error == CAIRN_NO_SPACE);
-	/* cairnctl gives up only if the error persists. */
-	for (uint64_t end_ns = rig.now_ns + 100 * MS; rig.now_ns < end_ns; log_rig_turn())
-		assert_int_equal(status(c).error, CAIRN_NO_SPACE);
-	update_spare_keys(WIRE_DEL);
 	AWAIT(clog_trim(c->log, CAIRN_LOG_IGNORE_PINS) == CAIRN_OK);
 	assert_int_equal(status(c).error, CAIRN_OK);
 	assert_int_equal(status(c).trimmed, 3);
@@ -971,7 +954,7 @@ int main(int argc, char **argv)
 		CASE(chunks_outlast_a_short_timeout_of_the_handle),
 		CASE(any_number_of_writers_can_follow_each_other),
 		CASE(claim_trim_and_delete_work_in_a_full_store),
-		CASE(a_trim_reports_an_exhausted_reserve_until_space_is_freed),
+		CASE(a_trim_needs_no_reserve),
 		CASE(abandoned_snapshots_are_deleted),
 		CASE(the_next_writer_finishes_an_interrupted_trim),
 		CASE(a_writer_deletes_what_it_wrote_after_the_deletion),

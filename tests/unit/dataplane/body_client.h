@@ -49,7 +49,7 @@ static inline void send(uint8_t n, uint64_t session, const struct wire_message *
 
 static inline uint64_t open_session_of(uint8_t n, uint64_t client)
 {
-	uint8_t open[WIRE_OPEN_BYTES] = { [WIRE_OPEN_KNOWS] = WIRE_KNOWS_BODIES };
+	uint8_t open[WIRE_OPEN_BYTES] = { [WIRE_OPEN_RELEASE] = RELEASE_FLOOR };
 	struct wire_message m = {
 		.type = WIRE_OPEN, .id = client, .value = open, .value_bytes = sizeof(open)
 	};
@@ -61,7 +61,6 @@ static inline uint64_t open_session_of(uint8_t n, uint64_t client)
 		rig_turn(1000000);
 	}
 	assert_int_equal(rig.reply[0].status, STATUS_OK);
-	assert_true(rig.reply[0].value[WIRE_OPENED_KNOWS] & WIRE_KNOWS_BODIES);
 	return rig.reply[0].session;
 }
 

@@ -307,7 +307,8 @@ void make_rig_of(uint8_t engine, uint8_t founders, uint8_t witnesses, uint8_t wo
 
 void withhold_quota(void)
 {
-	rig.node[0].config.membership.release = RELEASE_0_3_0;
+	for (uint8_t n = 0; n < rig.count; n++)
+		rig.node[n].config.membership.omits_capacity = true;
 }
 
 void start(uint8_t n, uint32_t above)
@@ -483,11 +484,26 @@ static struct wire_message request_of(enum wire_type type, const char *key, cons
 				       .value_bytes = (uint16_t)strlen(value) };
 }
 
+uint8_t open_as(uint8_t n, uint8_t release)
+{
+	const uint8_t value[WIRE_OPEN_BYTES] = { 1, [WIRE_OPEN_RELEASE] = release };
+
+	rig.status = NO_ANSWER;
+	rig.asked = 1000u + release;
+	send_request(n, 0,
+		     &(struct wire_message) { .type = WIRE_OPEN,
+					      .id = rig.asked,
+					      .value = value,
+					      .value_bytes = sizeof(value) });
+	turn(MS);
+	return rig.status;
+}
+
 static void ask_with(uint8_t n, struct wire_message m)
 {
 	static uint64_t id = 100;
 	uint16_t shard = slot_shard_of_key(m.key, m.key_bytes, SHARDS);
-	uint8_t first[WIRE_OPEN_BYTES] = { 0 };
+	uint8_t first[WIRE_OPEN_BYTES] = { [WIRE_OPEN_RELEASE] = RELEASE_FLOOR };
 	struct wire_message open = {
 		.type = WIRE_OPEN, .id = 5u + n, .value = first, .value_bytes = sizeof(first)
 	};

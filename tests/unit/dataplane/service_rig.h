@@ -100,7 +100,9 @@ void make_node(uint8_t n, uint8_t flags);
 /* make_rig: founding nodes, of which those in `witnesses` hold no data; then one that joins. */
 void make_rig_of(uint8_t engine, uint8_t founders, uint8_t witnesses, uint8_t workers, bool joiner);
 #define make_rig(...) make_rig_of(ENGINE_HERMES, __VA_ARGS__)
-/* Keeps the cluster version at 0.3.0, so that the data can outgrow a node. Call before start. */
+/* Returns the status with which the node responds to an OPEN from a client of that release. */
+uint8_t open_as(uint8_t n, uint8_t release);
+/* Makes the nodes report no capacity, so that the data can outgrow a node. Call before start. */
 void withhold_quota(void);
 void start(uint8_t n, uint32_t above);
 void stop(uint8_t n);

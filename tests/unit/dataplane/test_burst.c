@@ -156,7 +156,7 @@ static void each_finds_what_was_changed(void **state)
 /* The same node once more gives the same session: so it can be used before it is known. */
 static void a_new_session_counts_at_once(void **state)
 {
-	uint8_t value[WIRE_OPEN_BYTES] = { 1 };
+	uint8_t value[WIRE_OPEN_BYTES] = { 1, [WIRE_OPEN_RELEASE] = RELEASE_FLOOR };
 	struct wire_message open = {
 		.type = WIRE_OPEN, .id = 700, .value = value, .value_bytes = sizeof(value)
 	};

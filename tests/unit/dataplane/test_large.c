@@ -33,7 +33,6 @@
 static struct client_core *core;
 static uint8_t value[LARGEST], read_buffer[LARGEST];
 static struct client_completion done;
-static uint8_t client_release; /* for the next begin() */
 
 static void take(uint8_t from, const uint8_t *payload, uint32_t bytes)
 {
@@ -120,7 +119,6 @@ static void begin_ops(uint8_t nodes, uint8_t engine, uint32_t stores, uint32_t l
 					     .timeout_ns = 5000000000,
 					     .failover_ns = 140000000,
 					     .ops_max = ops_max,
-					     .release = client_release,
 					     .server_count = nodes,
 					     .shard_count = 1 };
 
@@ -153,7 +151,6 @@ static void begin(uint8_t nodes, uint8_t engine)
 static void end(void)
 {
 	free(core);
-	client_release = RELEASE_UNKNOWN;
 	rig_end();
 }
 
@@ -804,16 +801,6 @@ static void shard_reuses_memory_of_another(void **state)
 
 #define LONG_BYTES_MAX (EDIT_BYTES_MAX - 1) /* with a key of one byte */
 
-static void raise_version(void)
-{
-	struct view v = *replica_view(worker_replica(rig.node[0].worker, 0));
-
-	v.epoch++;
-	v.version = RELEASE_0_4_0;
-	rig_install(&v);
-	rig_turn(100000000);
-}
-
 /* Checks the form in which every node stores the key. */
 static void expect_inline(const char *name, bool is_inline)
 {
@@ -837,30 +824,26 @@ static bool restart_has_feature(uint8_t n)
 	return rig.node[n].sb.features & FEATURE_LONG;
 }
 
-static void long_values_wait_for_the_cluster_version(void **state)
+static void long_values_mark_the_log(void **state)
 {
-	for (uint32_t raised = 0; raised < 2; raised++) {
-		begin(3, *state ? ENGINE_RAFT : ENGINE_HERMES);
-		if (raised)
-			raise_version();
-		assert_int_equal(put("k", 1, VALUE_BYTES_MAX + 1), STATUS_OK);
-		expect_inline("k", raised);
-		for (uint8_t n = 0; n < 3; n++)
-			assert_int_equal(restart_has_feature(n), raised);
-		end();
-	}
+	begin(3, *state ? ENGINE_RAFT : ENGINE_HERMES);
+	assert_false(restart_has_feature(0));
+	end();
+	begin(3, *state ? ENGINE_RAFT : ENGINE_HERMES);
+	assert_int_equal(put("k", 1, VALUE_BYTES_MAX + 1), STATUS_OK);
+	expect_inline("k", true);
+	for (uint8_t n = 0; n < 3; n++)
+		assert_true(restart_has_feature(n));
+	end();
 }
 
 /* The client cannot tell which form the nodes have chosen. */
 static void long_values_act_like_large_ones(void **state)
 {
-	for (uint32_t i = 0; i < 4; i++) {
-		uint32_t bytes = LONG_BYTES_MAX + i % 2;
+	for (uint32_t bytes = LONG_BYTES_MAX; bytes <= LONG_BYTES_MAX + 1; bytes++) {
 		struct client_op op = op_of(WIRE_GET, "k");
 
-		client_release = i < 2 ? RELEASE_0_3_0 : RELEASE_CURRENT;
 		begin(3, *state ? ENGINE_RAFT : ENGINE_HERMES);
-		raise_version();
 		assert_int_equal(put("k", 1, bytes), STATUS_OK);
 		assert_int_equal(run(&op)->status, STATUS_TOO_LARGE);
 		assert_int_equal(done.number, bytes);
@@ -885,7 +868,7 @@ static void long_values_act_like_large_ones(void **state)
 static uint32_t pieces_to_drop;
 
 /* Checks what a client of release 0.3.0 would reject. */
-static void take_as_old_client(uint8_t from, const uint8_t *payload, uint32_t bytes)
+static void take_narrowly(uint8_t from, const uint8_t *payload, uint32_t bytes)
 {
 	uint8_t kept[FRAME_PAYLOAD_MAX];
 	uint32_t used = WIRE_HEADER_BYTES;
@@ -907,19 +890,18 @@ static void take_as_old_client(uint8_t from, const uint8_t *payload, uint32_t by
 }
 
 /* The pushed fragment is lost, and then the value disappears from the cache or from the store. */
-static void old_clients_fetch_long_values(void **state)
+static void narrow_paths_fetch_long_values(void **state)
 {
 	(void)state;
 	for (uint32_t overwritten = 0; overwritten < 2; overwritten++) {
 		struct client_op op = op_of(WIRE_GET, "k");
 
-		client_release = RELEASE_0_3_0;
 		begin(1, ENGINE_HERMES);
-		raise_version();
-		rig.to_client = take_as_old_client;
 		assert_int_equal(put("k", 1, 1024), STATUS_OK);
 		struct tx *tx = &rig.node[0].worker->tx;
 
+		routes_set_client(tx, rig_client.ip, 1024);
+		rig.to_client = take_narrowly;
 		op.body = read_buffer;
 		op.body_bytes = sizeof(read_buffer);
 		assert_int_equal(client_core_submit(core, &op, rig.now_ns), STATUS_OK);
@@ -931,7 +913,7 @@ static void old_clients_fetch_long_values(void **state)
 			memset(tx->long_values, 0, sizeof(tx->long_values));
 		rig.reply_frames = 0;
 		assert_true(turn());
-		assert_int_equal(rig.reply_frames, 1);
+		assert_int_equal(rig.reply_frames, 2); /* only the fragments */
 		assert_int_equal(done.value_bytes, 1024);
 		assert_memory_equal(read_buffer, value, 1024);
 		end();
@@ -942,11 +924,11 @@ int main(void)
 {
 	static int raft = 1;
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(long_values_wait_for_the_cluster_version),
-		cmocka_unit_test_prestate(long_values_wait_for_the_cluster_version, &raft),
+		cmocka_unit_test(long_values_mark_the_log),
+		cmocka_unit_test_prestate(long_values_mark_the_log, &raft),
 		cmocka_unit_test(long_values_act_like_large_ones),
 		cmocka_unit_test_prestate(long_values_act_like_large_ones, &raft),
-		cmocka_unit_test(old_clients_fetch_long_values),
+		cmocka_unit_test(narrow_paths_fetch_long_values),
 		cmocka_unit_test(slow_node_is_not_flooded),
 		cmocka_unit_test(read_survives_loss_with_duplicates),
 		cmocka_unit_test(all_sizes_with_packet_loss),

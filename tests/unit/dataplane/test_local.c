@@ -325,7 +325,7 @@ static void its_ports_stay(void **state)
 /* One message that says how large datagrams may be. Returns its bytes. */
 static uint32_t opening(uint8_t *payload, enum wire_kind kind, uint32_t at, uint16_t carries)
 {
-	uint8_t value[WIRE_OPEN_BYTES] = { 1 };
+	uint8_t value[WIRE_OPEN_BYTES] = { 1, [WIRE_OPEN_RELEASE] = RELEASE_FLOOR };
 	struct wire_header h = { .kind = kind, .from = WIRE_NODE_CLIENT, .to = 1 };
 	struct wire_message m = { .type = kind == WIRE_REPLY ? WIRE_OPENED : WIRE_OPEN,
 				  .id = 1,

@@ -33,7 +33,7 @@ static struct txn_client *coordinator;
 static struct {
 	uint32_t gets, multi_gets, lost_bytes;
 	uint8_t lost[FRAME_PAYLOAD_MAX];
-	bool loses_part, old_release, cuts_node_2, forges_parts;
+	bool loses_part, cuts_node_2, forges_parts;
 } net;
 
 /* Key i is the number i. Its value repeats that byte. */
@@ -72,8 +72,6 @@ static void receive(uint8_t from, const uint8_t *payload, uint32_t bytes)
 	uint8_t copy[FRAME_PAYLOAD_MAX], *first = copy + WIRE_HEADER_BYTES;
 
 	memcpy(copy, payload, bytes);
-	if (net.old_release && first[0] == WIRE_OPENED)
-		store_u32(first + 20, RELEASE_0_2_0);
 	if (net.forges_parts && first[0] == WIRE_VALUES && load_u32(first + 16) != 0) {
 		first[15] ^= 1; /* another execution, with another value */
 		copy[bytes - 1] ^= 1;
@@ -301,14 +299,6 @@ static void parts_of_different_executions_are_not_mixed(void **state)
 	net.forges_parts = true;
 	expect_snapshot(40);
 	assert_int_not_equal(client_core_counters(core)->retransmits, 0);
-}
-
-static void an_older_release_gets_single_reads(void **state)
-{
-	(void)state;
-	net.old_release = true;
-	prepare();
-	assert_true(net.multi_gets == 0 && net.gets == 2 * 40);
 }
 
 static void a_raft_follower_gets_single_reads(void **state)
@@ -744,7 +734,6 @@ int main(void)
 		HERMES(a_paused_worker_returns_no_value),
 		HERMES(parts_of_different_executions_are_not_mixed),
 		HERMES(the_sequence_record_is_skipped),
-		HERMES(an_older_release_gets_single_reads),
 		RAFT(a_raft_follower_gets_single_reads),
 		cmocka_unit_test(malformed_key_lists_are_rejected),
 		HERMES(every_replica_has_readable_values),

@@ -18,9 +18,10 @@
 #include "replication/replica_inspect.h"
 #include "tests/unit/dataplane/worker_rig.h"
 
-#define OPS	  200u
-#define BYTES_MAX (PUSH_BYTES_MAX + 1)
-#define MS	  1000000ull
+#define OPS	   200u
+#define BODY_BYTES (PIECE_BYTES - 2) /* one fragment, but too long to be stored inline */
+#define BYTES_MAX  (PUSH_BYTES_MAX + 1)
+#define MS	   1000000ull
 
 static struct client_core *core;
 static uint8_t buffer[OPS][BYTES_MAX];
@@ -30,7 +31,6 @@ static struct {
 	uint32_t lose_piece;		/* the number of the PIECE to drop, from 1 */
 	uint64_t lose_entry;		/* the Raft entry that node `lose_to` does not receive */
 	uint8_t lose_to;
-	bool old_client;
 	struct frame_addr source;
 } net;
 
@@ -80,13 +80,8 @@ static void send_all(void)
 	while ((bytes = client_core_output(core, payload, &server, &shard, rig.now_ns)) != 0) {
 		struct frame_addr to = rig_addr(server, shard);
 		struct netdev_buf buf = { .data = data };
-		uint8_t *first = payload + WIRE_HEADER_BYTES;
 
 		assert_true(bytes <= datagram_max_bytes(core, server));
-		if (net.old_client && first[0] == WIRE_OPEN) {
-			first[WIRE_MESSAGE_BYTES + WIRE_OPEN_RELEASE] = RELEASE_F2941333;
-			wire_seal(payload, bytes);
-		}
 		buf.bytes = frame_udp_finish(data, bytes, &net.source, &to);
 		if (!drops(&buf))
 			rig_deliver(&rig.node[server].net, &buf);
@@ -212,7 +207,9 @@ static void assert_pushed(uint32_t pieces)
 
 static void one_round_trip_and_one_flush(void **state)
 {
-	static const uint32_t sizes[] = { 849, 1024, 1360, 1361, 4096, 8192, PUSH_BYTES_MAX };
+	static const uint32_t sizes[] = {
+		1350, BODY_BYTES, 1360, 1361, 4096, 8192, PUSH_BYTES_MAX
+	};
 
 	begin(state);
 	for (uint32_t i = 0; i < 3 * ARRAY_LEN(sizes); i++) {
@@ -246,9 +243,9 @@ static void hundreds_in_flight(void **state)
 	begin(state);
 	client_core_buffers(core, 2 * OPS);
 	for (uint8_t server = 0; server < 3; server++) {
-		run(WIRE_PUT, server, OPS, 1024u + server);
+		run(WIRE_PUT, server, OPS, BODY_BYTES + server);
 		assert_pushed(3 * OPS);
-		run(WIRE_GET, server, OPS, 1024u + server);
+		run(WIRE_GET, server, OPS, BODY_BYTES + server);
 		assert_pushed(OPS);
 	}
 }
@@ -306,19 +303,6 @@ static void small_datagrams(void **state)
 	assert_pushed(PIECE_PARTS * PUSH_PIECES_MAX);
 }
 
-static void old_clients_pull(void **state)
-{
-	begin(state);
-	core->sessions[0].release = RELEASE_F2941333;
-	run(WIRE_PUT, 0, 1, 1024);
-	assert_int_equal(net.sent[WIRE_WANT], 1);
-	assert_int_equal(net.sent[WIRE_PIECE], 3);
-	net.old_client = true;
-	run(WIRE_GET, 1, 1, 1024);
-	assert_int_equal(net.sent[WIRE_WANT], 1);
-	assert_int_equal(net.sent[WIRE_PIECE], 1);
-}
-
 static void other_address_gets_no_fragments(void **state)
 {
 	begin(state);
@@ -372,6 +356,7 @@ static void refused_update_stays_refused(void **state)
 	buf.bytes = frame_udp_finish(data, bytes, &net.source, &to);
 	values = replica_limits(replica_of(0))->values;
 	replica_limits(replica_of(0))->values = 10; /* 1,024 bytes */
+	replica_limits(replica_of(0))->long_bytes = 0;
 	rig_deliver(&rig.node[0].net, &buf);
 	assert_int_equal(next_status(), STATUS_TOO_LARGE);
 	replica_limits(replica_of(0))->values = values;
@@ -394,7 +379,7 @@ static void pushed_updates_do_not_starve_the_queue(void **state)
 	rig.node[2].net.down = true;
 	while (l->clients < slots) { /* until the updates in flight make the node offer values */
 		assert_in_range(key, 0, OPS - slots - 2);
-		submit(WIRE_PUT, 0, key++, 1024);
+		submit(WIRE_PUT, 0, key++, BODY_BYTES);
 		send_all();
 		rig_turn(RIG_TURN_NS);
 	}
@@ -404,7 +389,7 @@ static void pushed_updates_do_not_starve_the_queue(void **state)
 	assert_int_equal(l->queue.count, 1);
 	for (uint32_t i = 0; i < slots; i++) {
 		transfer_drop(l, &l->transfers[i]);
-		submit(WIRE_PUT, 0, key++, 1024);
+		submit(WIRE_PUT, 0, key++, BODY_BYTES);
 	}
 	send_all();
 	rig_turn(MS / 2);
@@ -434,12 +419,12 @@ static void reordered_entry_loses_its_body(void **state)
 	net.lose_to = (uint8_t)((leader + 1) % 3);
 	net.lose_entry = last_entry(leader) + 1;
 	for (uint32_t key = 0; key < 2; key++) {
-		submit(WIRE_PUT, leader, key, 1024);
+		submit(WIRE_PUT, leader, key, BODY_BYTES);
 		finish();
 	}
 	rig_turn(MS);
 	log = &rig.node[net.lose_to].worker->log;
-	assert_int_equal(log->bodies->loose_bytes, 1024);
+	assert_int_equal(log->bodies->loose_bytes, BODY_BYTES);
 	name = body_at(log->bodies, log->bodies->oldest)->reference.name;
 	log_body_collect(log, 0, 0);
 	assert_int_equal(log->bodies->loose_bytes, 0);
@@ -450,7 +435,7 @@ static void reordered_entry_loses_its_body(void **state)
 	}
 	body = body_find(log->bodies, name);
 	assert_true(body != BODY_NONE && body_is_whole(log->bodies, body));
-	run(WIRE_GET, net.lose_to, 2, 1024);
+	run(WIRE_GET, net.lose_to, 2, BODY_BYTES);
 }
 
 static void stage_rejects_wrong_fragments(void **state)
@@ -556,12 +541,6 @@ static void inline_value_follows_compared_value(void **state)
 	static const uint32_t sizes[] = { 1, EDIT_HEAD_BYTES + 1, 400 };
 
 	begin(state);
-	struct view v = *replica_view(worker_replica(rig.node[0].worker, 0));
-
-	v.epoch++;
-	v.version = RELEASE_0_4_0;
-	rig_install(&v);
-	rig_turn(100 * MS);
 	for (uint32_t i = 0; i < 3 * ARRAY_LEN(sizes); i++) {
 		uint32_t compared = sizes[i / 3], left = UPDATE_BYTES_MAX - 1;
 		uint32_t casv_max = left - max_u32(compared, EDIT_HEAD_BYTES);
@@ -591,7 +570,6 @@ int main(void)
 		HERMES(lost_fragments_are_requested),
 		RAFT(lost_fragments_are_requested),
 		HERMES(small_datagrams),
-		HERMES(old_clients_pull),
 		HERMES(other_address_gets_no_fragments),
 		HERMES(timeout_between_datagrams),
 		HERMES(refused_update_stays_refused),

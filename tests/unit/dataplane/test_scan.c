@@ -63,14 +63,12 @@ static const struct reply *call(uint8_t n, struct wire_message m)
 
 static void open_session(uint8_t n)
 {
-	uint8_t value[WIRE_OPEN_BYTES] = { 0 };
+	uint8_t value[WIRE_OPEN_BYTES] = { [WIRE_OPEN_RELEASE] = RELEASE_FLOOR };
 	struct wire_message m = { .type = WIRE_OPEN, .value = value, .value_bytes = sizeof(value) };
 
 	store_u64(value, 1);
 	session[n] = 0;
 	assert_int_equal(call(n, m)->status, STATUS_OK);
-	assert_true(rig.reply[0].value[WIRE_OPENED_KNOWS] & WIRE_KNOWS_SCAN);
-	assert_true(rig.reply[0].value[WIRE_OPENED_KNOWS] & WIRE_KNOWS_V3);
 	session[n] = rig.reply[0].session;
 }
 

@@ -40,8 +40,12 @@ static struct control_peer seen_by(uint8_t n, uint8_t peer)
 	return status.peer[peer];
 }
 
-static void upgrade_from(uint8_t release, uint32_t unknown)
+static void version_waits_for_every_node(void **state)
 {
+	const uint8_t release = RELEASE_FLOOR;
+	const uint32_t unknown = FEATURE_RAISED_0_8;
+
+	(void)state;
 	make_rig(3, 0, 2, false);
 	for (uint8_t n = 0; n < 3; n++)
 		rig.node[n].config.membership.release = release;
@@ -72,16 +76,6 @@ static void upgrade_from(uint8_t release, uint32_t unknown)
 	end_rig();
 }
 
-static void version_waits_for_every_node(void **state)
-{
-	(void)state;
-	upgrade_from(RELEASE_0_3_0, FEATURE_RAISED);
-	upgrade_from(RELEASE_0_4_0, FEATURE_RAISED_0_5);
-	upgrade_from(RELEASE_0_5_0, FEATURE_RAISED_0_6);
-	upgrade_from(RELEASE_0_6_0, FEATURE_RAISED_0_7);
-	upgrade_from(RELEASE_0_7_0, FEATURE_RAISED_0_8);
-}
-
 static void outdated_node_cannot_join(void **state)
 {
 	struct membership_command add = {
@@ -93,22 +87,22 @@ static void outdated_node_cannot_join(void **state)
 	start_all(3);
 	await(0x7);
 	assert_int_equal(version(0), RELEASE_CURRENT);
-	rig.node[3].config.membership.release = RELEASE_0_4_0;
+	rig.node[3].config.membership.release = RELEASE_FLOOR;
 	rig.node[3].config.membership.life = membership_life(1);
 	start(3, 0);
 	(void)control_command(&rig.node[1].control, &add);
 	turn(500 * MS);
 	assert_true(settled(0x7));
 	assert_true(seen_by(leader(), 3).outdated);
-	assert_int_equal(seen_by(leader(), 3).release, RELEASE_0_4_0);
+	assert_int_equal(seen_by(leader(), 3).release, RELEASE_FLOOR);
 	assert_int_equal(membership_self(service(3)), LIFE_ASKS);
 	restart_as(3, RELEASE_CURRENT);
 	await(0xf);
-	assert_int_equal(marked_logs(3, FEATURE_RAISED_0_5), 1);
+	assert_int_equal(marked_logs(3, FEATURE_RAISED_0_8), 1);
 	end_rig();
 }
 
-/* Rewrites the HELLOs of node 2 as release 0.2.0 sends them, and drops nothing. */
+/* Rewrites the HELLOs of node 2 as those of a release below the floor, and drops nothing. */
 static bool downgrade_hellos(uint8_t to, const struct netdev_buf *buf)
 {
 	uint8_t *payload = buf->data + FRAME_HEADERS_BYTES;
@@ -123,13 +117,12 @@ static bool downgrade_hellos(uint8_t to, const struct netdev_buf *buf)
 	while (offset < bytes &&
 	       wire_message_decode(payload, bytes, h.kind, &offset, &m) == WIRE_OK)
 		if (m.type == WIRE_HELLO)
-			payload[m.value - payload + WIRE_HELLO_KNOWS] &=
-				(uint8_t) ~(WIRE_KNOWS_RELEASE | WIRE_KNOWS_VERIFY);
+			payload[m.value - payload + WIRE_HELLO_RELEASE] = RELEASE_OUTDATED;
 	wire_seal(payload, bytes);
 	return false;
 }
 
-static void peer_before_0_3_0_is_refused(void **state)
+static void peer_below_the_floor_is_refused(void **state)
 {
 	(void)state;
 	make_rig(3, 0, 2, false);
@@ -140,7 +133,7 @@ static void peer_before_0_3_0_is_refused(void **state)
 	turn(1000 * MS);
 	assert_int_equal(membership_state(service(0))->members, 0x3);
 	assert_true(seen_by(0, 2).outdated);
-	assert_int_equal(seen_by(0, 2).release, RELEASE_0_2_0);
+	assert_int_equal(seen_by(0, 2).release, RELEASE_OUTDATED);
 	fill(0, "x");
 	sends_old_hellos = false;
 	restart_as(2, RELEASE_CURRENT);
@@ -149,33 +142,25 @@ static void peer_before_0_3_0_is_refused(void **state)
 	end_rig();
 }
 
-static void releases_are_derived_from_bits(void **state)
+static void client_below_the_floor_is_refused(void **state)
 {
-	static const struct {
-		enum wire_type type;
-		uint8_t at, bits, release;
-	} cases[] = {
-		{ WIRE_OPEN, WIRE_OPEN_KNOWS, 0x00, RELEASE_B6A775A },
-		{ WIRE_OPEN, WIRE_OPEN_KNOWS, 0x02, RELEASE_A5A34E5 },
-		{ WIRE_OPEN, WIRE_OPEN_KNOWS, 0x0e, RELEASE_F2941333 },
-		{ WIRE_OPEN, WIRE_OPEN_KNOWS, 0x8a, RELEASE_0_2_0 },
-		{ WIRE_OPEN, WIRE_OPEN_KNOWS, 0xaa, RELEASE_0_3_0 },
-		{ WIRE_OPEN, WIRE_OPEN_RELEASE, RELEASE_CURRENT + 1, RELEASE_CURRENT + 1 },
-		{ WIRE_OPENED, WIRE_OPENED_KNOWS, 0x03, RELEASE_A5A34E5 },
-		{ WIRE_OPENED, WIRE_OPENED_KNOWS, 0xfb, RELEASE_0_3_0 },
-		{ WIRE_HELLO, WIRE_HELLO_VALUES, 20, RELEASE_A5A34E5 },
-		{ WIRE_HELLO, WIRE_HELLO_KNOWS, 0xeb, RELEASE_0_2_0 },
-		{ WIRE_HELLO, WIRE_HELLO_KNOWS, 0xef, RELEASE_0_3_0 },
-	};
+	static const uint8_t releases[] = { 0, RELEASE_OUTDATED, RELEASE_FLOOR,
+					    RELEASE_CURRENT + 1 };
+	struct control_event events[CONTROL_EVENTS];
+	uint32_t notes = 0;
 
 	(void)state;
-	for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
-		uint8_t value[WIRE_HELLO_BYTES] = { 0 };
-		struct wire_message m = { .type = cases[i].type, .value = value };
-
-		value[cases[i].at] = cases[i].bits;
-		assert_int_equal(wire_release(&m), cases[i].release);
-	}
+	make_rig(1, 0, 1, false);
+	start_all(1);
+	await(0x1);
+	for (size_t i = 0; i < ARRAY_LEN(releases); i++)
+		assert_int_equal(open_as(0, releases[i]),
+				 releases[i] < RELEASE_FLOOR ? STATUS_OLD_RELEASE : STATUS_OK);
+	for (uint32_t i = control_events(&rig.node[0].control, 0, events, CONTROL_EVENTS); i > 0;
+	     i--)
+		notes += events[i - 1].note == NOTE_OUTDATED_CLIENT;
+	assert_int_equal(notes, 1);
+	end_rig();
 }
 
 int main(void)
@@ -183,8 +168,8 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(version_waits_for_every_node),
 		cmocka_unit_test(outdated_node_cannot_join),
-		cmocka_unit_test(peer_before_0_3_0_is_refused),
-		cmocka_unit_test(releases_are_derived_from_bits),
+		cmocka_unit_test(peer_below_the_floor_is_refused),
+		cmocka_unit_test(client_below_the_floor_is_refused),
 	};
 
 	return cmocka_run_group_tests_name("service_release", tests, NULL, NULL);

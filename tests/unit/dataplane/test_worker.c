@@ -372,7 +372,7 @@ static void ask_as_if_node_1(uint64_t session, const struct wire_message *m)
 static void node_discovery_counts_as_no_drop(void **state)
 {
 	uint64_t session = one_member_with_keys();
-	const uint8_t value[WIRE_OPEN_BYTES] = { 1 };
+	const uint8_t value[WIRE_OPEN_BYTES] = { 1, [WIRE_OPEN_RELEASE] = RELEASE_FLOOR };
 	const struct wire_message open = {
 		.type = WIRE_OPEN, .id = 2, .value = value, .value_bytes = sizeof(value)
 	};

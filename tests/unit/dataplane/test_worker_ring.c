@@ -396,15 +396,15 @@ static void space_limit_survives_a_restart(void **state)
 	while (put_one(keys, value) == STATUS_OK)
 		keys++;
 	assert_in_range(keys, 1000, 8000);
-	assert_int_equal(put_one(0, value), STATUS_NO_SPACE);
+	assert_int_equal(put_one(keys, value), STATUS_NO_SPACE);
 	rig_stop(0);
 	rig_start(0);
 	serve();
-	assert_int_equal(put_one(0, value), STATUS_NO_SPACE);
+	assert_int_equal(put_one(keys, value), STATUS_NO_SPACE);
 	for (uint32_t i = 0; i < keys / 10; i++)
 		done(message(WIRE_DEL, 0, cold_key(i), ""));
 	rig_turn(RIG_TURN_NS);
-	assert_int_equal(put_one(0, value), STATUS_OK);
+	assert_int_equal(put_one(keys, value), STATUS_OK);
 	rig_end();
 }
 

@@ -24,13 +24,10 @@
 static struct client_core *core;
 static struct watch_client *client;
 static struct frame_addr sender;
-static bool acts_as_old;
 
 static void receive(uint8_t from, const uint8_t *payload, uint32_t bytes)
 {
 	client_core_input(core, from, payload, bytes, rig.now_ns);
-	for (uint32_t i = 0; acts_as_old && i < RIG_NODES * core->shards_max; i++)
-		core->sessions[i].release = RELEASE_0_2_0;
 }
 
 /* Like an application, the client runs only after input or at the core's deadline. */
@@ -333,57 +330,6 @@ static void watches_that_cannot_wait_stay_at_their_node(void **state)
 	assert_int_equal(watch_gaps(w), gaps);
 }
 
-/* With that release in its sessions, the client sends what release 0.2.0 does. */
-static enum status first_status(uint8_t kind, bool is_old)
-{
-	const struct watch_event *e;
-	struct watch *w = open_watch("", kind);
-	enum status status;
-
-	acts_as_old = is_old;
-	status = next(w, &e);
-	stop_client();
-	acts_as_old = false;
-	start_client();
-	return status;
-}
-
-static void delete_key(const char *key)
-{
-	struct client_op op = { .type = WIRE_DEL,
-				.key = (const uint8_t *)key,
-				.key_bytes = (uint32_t)strlen(key) };
-	struct client_completion done;
-
-	assert_int_equal(client_core_submit(core, &op, rig.now_ns), STATUS_OK);
-	while (!client_core_complete(core, &done))
-		turn(true);
-	assert_int_equal(done.status, STATUS_OK);
-	stop_client();
-	start_client();
-}
-
-static void an_old_backup_fails_only_if_it_would_omit_data(void **state)
-{
-	const char *const data[] = { ".redis/log/jobs/head", ".redis/hosted",
-				     ".redis/{lease}/l0000000004000000" };
-	const char *const remains[] = { ".redis/log/jobs/e/1/1", ".redis/hosted/jobs/owner",
-					".redis/{lease}/x" };
-
-	(void)state;
-	for (size_t i = 0; i < ARRAY_LEN(remains); i++)
-		put_unseen(remains[i], "12345678");
-	for (size_t i = 0; i < ARRAY_LEN(data); i++) {
-		put_unseen(data[i], "12345678");
-		put_unseen(data[i], "a value of another size");
-		assert_int_equal(first_status(CHANGES_LOCKS, true), STATUS_BAD_REQUEST);
-		assert_int_equal(first_status(CHANGES_LOCKS, false), STATUS_OK);
-		assert_int_equal(first_status(0, true), STATUS_OK);
-		delete_key(data[i]);
-		assert_int_equal(first_status(CHANGES_LOCKS, true), STATUS_OK);
-	}
-}
-
 #define CASE(test) cmocka_unit_test_setup_teardown(test, setup, teardown)
 
 int main(void)
@@ -398,7 +344,6 @@ int main(void)
 		CASE(expiry_does_not_wait_for_the_sweep),
 		CASE(watches_use_the_tables_of_all_nodes),
 		CASE(watches_that_cannot_wait_stay_at_their_node),
-		CASE(an_old_backup_fails_only_if_it_would_omit_data),
 	};
 	int failed = 0;
 

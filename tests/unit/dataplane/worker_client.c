@@ -59,7 +59,9 @@ const struct reply *call(uint8_t n, uint64_t session, const struct wire_message 
 
 uint64_t open_session(uint8_t n, uint64_t client, uint64_t first)
 {
-	uint8_t value[WIRE_OPEN_BYTES] = { [WIRE_OPEN_ASKS] = 1 };
+	uint8_t value[WIRE_OPEN_BYTES] = {
+		[WIRE_OPEN_ASKS] = 1, [WIRE_OPEN_RELEASE] = RELEASE_FLOOR
+	};
 	struct wire_message m = {
 		.type = WIRE_OPEN, .id = client, .value = value, .value_bytes = sizeof(value)
 	};
@@ -98,7 +100,7 @@ struct entry *find(uint8_t n, const char *key)
 
 uint64_t open_at_once(uint8_t n, uint64_t client, uint64_t first)
 {
-	uint8_t value[WIRE_OPEN_BYTES] = { 0 };
+	uint8_t value[WIRE_OPEN_BYTES] = { [WIRE_OPEN_RELEASE] = RELEASE_FLOOR };
 	struct wire_message m = {
 		.type = WIRE_OPEN, .id = client, .value = value, .value_bytes = sizeof(value)
 	};

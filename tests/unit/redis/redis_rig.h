@@ -66,10 +66,10 @@ struct rig {
 	bool lacks_lists;	   /* bulk transactions that write get OLD_RELEASE */
 	bool lacks_reserve;	   /* if full, it admits only transactions with uses_reserve */
 	uint32_t record_bytes_max; /* on what a transaction declares, or 0 */
-	bool lacks_except;	   /* the nodes do not support WIRE_EXCEPT */
-	bool ignores_flush;	   /* the node has not noticed the flush marker */
-	uint64_t flush_period;	   /* counts the edits that pass a marker */
-	uint32_t life;		   /* of the node that answers scans */
+
+	bool ignores_flush;    /* the node has not noticed the flush marker */
+	uint64_t flush_period; /* counts the edits that pass a marker */
+	uint32_t life;	       /* of the node that answers scans */
 
 	struct {
 		uint32_t reads, large_reads, updates, commits, runs;

@@ -47,8 +47,6 @@ static void test_dbsize_counts_one_database(void **state)
 	(void)state;
 	talk(&a, "mset k 1 .redis/k 2 @600 3;select 1;mset k 1 l 2;dbsize", "+OK;+OK;+OK;:2 ");
 	talk(&b, "dbsize", ":3 ");
-	rig->lacks_except = true;
-	talk(&b, "dbsize", ":3 ");
 }
 
 /* Enough keys for a large flush. */
@@ -340,17 +338,6 @@ static void test_a_flush_that_loses_its_marker_reports_kept_keys(void **state)
 	hears(&a, "-UNKNOWN");
 }
 
-static void test_a_flush_with_old_nodes_reports_kept_keys(void **state)
-{
-	(void)state;
-	fill();
-	rig->lacks_except = true;
-	begin_slow_flush();
-	talk(&b, "set a299 2;set b299 2;set c299 2;set d299 2", "+OK;+OK;+OK;+OK");
-	hears(&a, "-UNKNOWN");
-	talk(&a, "flushdb;dbsize", "+OK;:0 ");
-}
-
 static void test_an_abandoned_retry_deletes_nothing(void **state)
 {
 	(void)state;
@@ -397,7 +384,6 @@ int main(void)
 		TEST(test_the_marker_ends_with_its_gateway),
 		TEST(test_a_long_flush_renews_its_marker),
 		TEST(test_a_flush_that_loses_its_marker_reports_kept_keys),
-		TEST(test_a_flush_with_old_nodes_reports_kept_keys),
 		TEST(test_an_abandoned_retry_deletes_nothing),
 		TEST(test_concurrent_flushes_take_turns),
 	};

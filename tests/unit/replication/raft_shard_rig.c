@@ -500,7 +500,7 @@ void rig_view(const struct view *v)
 
 static void send_open(uint32_t c, uint8_t n)
 {
-	uint8_t value[WIRE_OPEN_BYTES] = { 0 };
+	uint8_t value[WIRE_OPEN_BYTES] = { [WIRE_OPEN_RELEASE] = RELEASE_FLOOR };
 	struct wire_header h = {
 		.kind = WIRE_REQUEST, .cluster = RIG_CLUSTER, .from = 0xff, .to = n
 	};

@@ -401,7 +401,7 @@ void rig_retry(uint8_t n, enum wire_type type, uint8_t key, uint64_t id, const c
 
 void rig_open(uint8_t n, uint64_t client, uint64_t first)
 {
-	uint8_t value[WIRE_OPEN_BYTES] = { 0 };
+	uint8_t value[WIRE_OPEN_BYTES] = { [WIRE_OPEN_RELEASE] = RELEASE_FLOOR };
 	struct wire_header h = {
 		.kind = WIRE_REQUEST, .cluster = RIG_CLUSTER, .from = 0xff, .to = n
 	};

@@ -618,7 +618,7 @@ static void an_unknown_session_is_told_so(void **state)
 
 static void a_client_of_another_cluster_gets_no_session(void **state)
 {
-	static uint8_t zero[WIRE_OPEN_BYTES];
+	static uint8_t zero[WIRE_OPEN_BYTES] = { [WIRE_OPEN_RELEASE] = RELEASE_FLOOR };
 	struct wire_header h = { .kind = WIRE_REQUEST, .cluster = 78, .from = 0xff, .to = 0 };
 	struct wire_message m = {
 		.type = WIRE_OPEN, .id = 5, .value = zero, .value_bytes = WIRE_OPEN_BYTES
@@ -653,7 +653,7 @@ static void low_space_keeps_deletes_and_reads(void **state)
 	for (uint8_t n = 0; n < NODES; n++)
 		rig_tick(n, 1000);
 	rig_settle();
-	rig_put(0, KEY, 2, "y"); /* the peer's shortage counts as ours */
+	rig_put(0, KEY, 2, "a longer value"); /* the peer's shortage counts as ours */
 	assert_int_equal(rig_result[2].status, STATUS_NO_SPACE);
 	rig_get(0, KEY, 3);
 	rig_answered(3, STATUS_OK, 2);

@@ -514,6 +514,7 @@ static void who_waits_accuses_nobody(void **state)
 {
 	static uint8_t bytes[MEMBERSHIP_QUESTION_BYTES];
 	struct raft_message m = { .type = MEMBERSHIP_QUESTION,
+				  .id = RELEASE_CURRENT,
 				  .payload = bytes,
 				  .payload_bytes = sizeof(bytes) };
 	struct membership_event ev = {

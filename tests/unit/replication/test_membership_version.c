@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Nodes of each earlier release around a raise of the cluster version. */
+/* Nodes of the previous release around a raise of the cluster version. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -13,7 +13,7 @@
 
 #define SECOND (1000 * RIG_MS)
 
-static uint8_t old_release;
+static const uint8_t old_release = RELEASE_FLOOR;
 
 static void start_as(struct rig *r, uint8_t node, uint8_t release)
 {
@@ -217,6 +217,63 @@ static void outdated_node_is_not_considered_alive(void **state)
 	rig_destroy(r);
 }
 
+/* A founder that never started keeps a cluster of the previous release below this one's floor. */
+static void no_view_is_installed_below_the_floor(void **state)
+{
+	struct membership_command lead = { .verb = VERB_TRANSFER, .node = 0 };
+	struct rig *r = rig_prepare(5, 0, ENGINE_HERMES);
+
+	(void)state;
+	r->lives = true;
+	r->config.release = old_release;
+	rig_found(r);
+	rig_kill(r, 4);
+	rig_skip_founders(r, 0);
+	assert_true(rig_until(r, rig_members, 0xf, 60 * SECOND));
+	assert_int_equal(rig_command(r, 0, lead), COMMAND_DONE);
+	rig_run(r, SECOND);
+	upgrade(r, 3);
+	rig_run(r, 5 * SECOND);
+	assert_true(rig_newest(r)->version < RELEASE_FLOOR);
+	assert_int_equal(membership_write_set(rig_newest(r)), 0x7);
+	assert_int_equal(membership_installed(r->node[3].service)->epoch, 0);
+	lead.node = 3;
+	assert_int_equal(rig_command(r, 0, lead), COMMAND_DONE);
+	assert_true(rig_until(r, rig_members, 0xf, 5 * SECOND));
+	assert_int_equal(membership_installed(r->node[3].service)->version, RELEASE_FLOOR);
+	rig_destroy(r);
+}
+
+static void a_new_cluster_reaches_the_floor_without_an_absent_founder(void **state)
+{
+	struct rig *r = rig_create(3, 0, ENGINE_HERMES);
+
+	(void)state;
+	rig_kill(r, 2);
+	rig_skip_founders(r, 0);
+	assert_true(rig_until(r, rig_members, 0x3, 60 * SECOND));
+	assert_int_equal(rig_newest(r)->version, RELEASE_FLOOR);
+	rig_destroy(r);
+}
+
+static void nodes_below_the_floor_are_refused_before_any_raise(void **state)
+{
+	struct rig *r = rig_prepare(3, 0, ENGINE_HERMES);
+
+	(void)state;
+	r->lives = true;
+	r->config.release = RELEASE_OUTDATED;
+	rig_found(r);
+	assert_true(rig_until(r, rig_members, 0x7, 5 * SECOND));
+	upgrade(r, 2);
+	rig_run(r, 5 * SECOND);
+	assert_true(version_refuses(r->node[2].service, 0));
+	assert_int_equal(membership_installed(r->node[2].service)->epoch, 0);
+	assert_int_equal(logged(r, 2), RELEASE_OUTDATED);
+	assert_true(rig_members(r, 0x3));
+	rig_destroy(r);
+}
+
 static bool has_state(struct rig *r, uint32_t node)
 {
 	return membership_state(r->node[node].service)->revision != 0;
@@ -254,11 +311,11 @@ int main(void)
 		cmocka_unit_test(old_node_learns_of_its_removal),
 		cmocka_unit_test(node_without_state_outlasts_a_delayed_old_probe),
 		cmocka_unit_test(raise_waits_for_an_absent_node),
+		cmocka_unit_test(no_view_is_installed_below_the_floor),
+		cmocka_unit_test(a_new_cluster_reaches_the_floor_without_an_absent_founder),
+		cmocka_unit_test(nodes_below_the_floor_are_refused_before_any_raise),
 		cmocka_unit_test(outdated_node_is_not_considered_alive),
 	};
-	int failed = 0;
 
-	for (old_release = RELEASE_OLDEST_PEER; old_release < RELEASE_CURRENT; old_release++)
-		failed += cmocka_run_group_tests_name(release_name(old_release), tests, NULL, NULL);
-	return failed;
+	return cmocka_run_group_tests(tests, NULL, NULL);
 }

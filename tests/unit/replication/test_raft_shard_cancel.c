@@ -84,10 +84,8 @@ static void appended_update_wins(void **state)
 	put(follower, ID);
 	while (raft_shard_unapplied(rig.node[leader].r) == 0)
 		rig_run(1);
-	set_space(follower, SPACE_LOW);
-	while (rs->open != 0 && rs->pending[rs->newest].type == WIRE_PUT)
-		rig_run(1);
 	assert_int_equal(rs->open, 1);
+	cancel_update(rig.node[follower].r, &rs->pending[rs->newest]);
 	expect_result(STATUS_OK);
 	rig_end();
 }
@@ -108,8 +106,7 @@ static void retry_after_failover_ends(void **state)
 	rig_end();
 }
 
-/* The stopped node may return with a release that does not know cancellations. */
-static void update_waits_while_a_node_is_down(void **state)
+static void update_is_refused_while_a_node_is_down(void **state)
 {
 	(void)state;
 	rig_crash(third);
@@ -117,7 +114,7 @@ static void update_waits_while_a_node_is_down(void **state)
 	put(follower, ID);
 	set_space(leader, SPACE_LOW);
 	rig_run(100);
-	assert_int_not_equal(rig.result.id, ID);
+	assert_int_equal(rig.result.id, ID);
 	rig_start(third, 0);
 	rig_run(300);
 	expect_result(STATUS_NO_SPACE);
@@ -130,7 +127,7 @@ int main(void)
 		cmocka_unit_test_setup(delayed_copy_is_not_executed, setup),
 		cmocka_unit_test_setup(appended_update_wins, setup),
 		cmocka_unit_test_setup(retry_after_failover_ends, setup),
-		cmocka_unit_test_setup(update_waits_while_a_node_is_down, setup),
+		cmocka_unit_test_setup(update_is_refused_while_a_node_is_down, setup),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -168,74 +168,12 @@ static void a_decision_can_wait(void **state)
 	rig_end();
 }
 
-/*
- * old_leader_wrote: the last thing in every log is this pending delete as it came; all nodes are
- * down.
- */
-static void old_leader_wrote(uint64_t index, uint32_t term, uint64_t id, struct op_ts named)
-{
-	uint8_t data[64], value[WIRE_DELV_BYTES], key = 'A' + KEY;
-	struct command c = { .key_bytes = 1,
-			     .key = &key,
-			     .request_id = { rig.hand + 1, id },
-			     .seen = (uint32_t)index - 1,
-			     .back = 0 };
-	struct raft_record record = { .kind = RAFT_RECORD_ENTRY };
-
-	shard_delete_make(&c, named, value);
-	record.entry = (struct raft_entry) { .index = index,
-					     .term = term,
-					     .kind = RAFT_ENTRY_DATA,
-					     .data = data,
-					     .bytes = (uint16_t)shard_apply_encode(data, &c) };
-	for (uint8_t n = 0; n < 3; n++)
-		rig_record(n, &record);
-}
-
-static void an_old_leader_deletes_nothing(void **state)
-{
-	uint8_t l = begin(3);
-	const struct raft *raft = replica_raft(rig.node[l].r);
-	uint64_t last, id = 5000;
-	struct op_ts mine;
-	uint32_t term;
-
-	(void)state;
-	assert_int_equal(asked(l, WIRE_PUT, "me", NO_VERSION), STATUS_OK);
-	mine = rig.result.ts;
-	rig_run(300);
-	last = raft_last(raft);
-	term = raft_term(raft);
-	for (uint8_t n = 0; n < 3; n++) {
-		assert_int_equal(raft_last(replica_raft(rig.node[n].r)), last);
-		rig_crash(n);
-	}
-	rig.hand = 3;
-	old_leader_wrote(last + 1, term, id, mine);
-	for (uint8_t n = 0; n < 3; n++)
-		rig_start(n, 0);
-	rig_run(500);
-	/* Its client asks again: that is what became of it, whoever leads now. */
-	rig_request(0, WIRE_DELV, KEY, id, NULL, mine);
-	rig_run(100);
-	assert_int_equal(rig.result.id, id);
-	assert_int_equal(rig.result.status, STATUS_OLD_RELEASE);
-	rig.hand = 0;
-	assert_int_equal(asked(1, WIRE_GET, NULL, NO_VERSION), STATUS_OK);
-	assert_int_equal(rig.result.ts.version, mine.version);
-	assert_int_equal(asked(2, WIRE_DELV, NULL, mine), STATUS_OK);
-	rig_run(50);
-	rig_check_same();
-	rig_end();
-}
-
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(a_lock_is_given_back),
 		cmocka_unit_test(what_is_under_way_counts),
 		cmocka_unit_test(a_decision_can_wait),
-		cmocka_unit_test(an_old_leader_deletes_nothing),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

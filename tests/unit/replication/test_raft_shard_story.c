@@ -459,7 +459,7 @@ static void entries_are_read_with_care(void **state)
 	assert_false(shard_apply_decode(data, bytes - 1, &out)); /* not eight bytes to add */
 	data[0] |= 0x80;
 	assert_true(shard_apply_decode(data, bytes, &out));
-	assert_int_equal(out.flags, RAFT_SHARD_WAITS);
+	assert_int_equal(out.flags, RAFT_SHARD_GROUPED);
 	for (uint8_t type = 0; type < 16; type++) { /* types there are not, and reads */
 		data[0] = type;
 		(void)shard_apply_decode(data, bytes, &out);

@@ -549,7 +549,7 @@ static void recovered(struct replica_config *c)
 /* What was recovered by force has the data of the cluster before: its clients go on, no others. */
 static void clients_of_the_cluster_before(void **state)
 {
-	uint8_t value[WIRE_OPEN_BYTES] = { 0 };
+	uint8_t value[WIRE_OPEN_BYTES] = { [WIRE_OPEN_RELEASE] = RELEASE_FLOOR };
 	struct wire_header h = { .kind = WIRE_REQUEST, .cluster = RIG_CLUSTER + 2, .from = 0xff };
 	struct wire_message m = {
 		.type = WIRE_OPEN, .id = CLIENT, .value = value, .value_bytes = WIRE_OPEN_BYTES

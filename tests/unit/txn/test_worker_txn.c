@@ -43,19 +43,10 @@ static struct load {
 static struct client_core *core;
 static struct txn_client *coordinator;
 static bool is_paused; /* the coordinator does not run */
-static uint64_t old_session;
-static struct wire_message old_result;
 
 static void receive(uint8_t from, const uint8_t *payload, uint32_t bytes)
 {
-	uint32_t offset = WIRE_HEADER_BYTES;
-	struct wire_header h;
-
-	assert_int_equal(wire_header_decode(payload, bytes, &h), WIRE_OK);
-	if (old_session != 0 && h.session == old_session)
-		wire_message_decode(payload, bytes, WIRE_REPLY, &offset, &old_result);
-	else
-		client_core_input(core, from, payload, bytes, rig.now_ns);
+	client_core_input(core, from, payload, bytes, rig.now_ns);
 }
 
 static enum status decide(struct txn *t)
@@ -149,7 +140,6 @@ static void start(void)
 				&config);
 	coordinator = txn_client_create(
 		&(struct txn_client_config) { .core = core, .ops_max = OPS_MAX, .done = done });
-	old_session = 0;
 	rig.to_client = receive;
 }
 
@@ -415,43 +405,6 @@ static void largest_entry_is_locked_at_small_mtu(void **state)
 	while (load.running != 0 && load.commits < 20);
 	rig.loss_percent = 0;
 	finish(STATUS_OK);
-}
-
-/* Returns the status of a request from a client that announces no capabilities. */
-static enum status old_request(uint8_t node, enum wire_type type, uint64_t id)
-{
-	struct wire_message m = message(type, id, load.hot, type == WIRE_PUT ? "old" : "");
-
-	old_result.id = 0;
-	ask(node, old_session, &m, 1);
-	for (uint64_t end_ns = rig.now_ns + 20 * MS; old_result.id != id; turn())
-		assert_true(rig.now_ns < end_ns);
-	return old_result.status;
-}
-
-static void old_client_is_refused_at_most_once(void **state)
-{
-	(void)state;
-	rig_engine = ENGINE_RAFT;
-	for (uint8_t node = 0; node < RIG_NODES; node++) {
-		uint32_t refusals = 0;
-
-		rig_make(RIG_NODES, 1);
-		start();
-		rig.to_client = NULL;
-		old_session = open_session(node, 1, 1);
-		rig.to_client = receive;
-		load = (struct load) { .jobs = JOBS_MAX, .keys = 1, .hot = "hot" };
-		while (load.commits == 0)
-			turn();
-		for (uint64_t id = 1; id < 200; id += 2) {
-			refusals += old_request(node, WIRE_PUT, id) != STATUS_OK;
-			assert_int_equal(old_request(node, WIRE_GET, id + 1), STATUS_OK);
-		}
-		assert_int_equal(refusals, 1);
-		assert_true(load.commits >= 20);
-		finish(STATUS_OK);
-	}
 }
 
 #define HOLDER 0x1238u
@@ -877,7 +830,6 @@ int main(void)
 		cmocka_unit_test(locks_do_not_starve_updates),
 	};
 	const struct CMUnitTest once[] = {
-		cmocka_unit_test(old_client_is_refused_at_most_once),
 		cmocka_unit_test(promised_log_space_is_kept),
 		cmocka_unit_test(only_backups_read_undecided_writes),
 		cmocka_unit_test(undecided_key_affects_no_other),

@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 
+#include "dataplane/client/core/txn/txn_priv.h"
 #include "replication/core/space/reserve.h"
 
 #define STEP_NS 100000ull
@@ -172,13 +173,13 @@ static void accept_session(struct txn_rig *r, uint32_t client, uint64_t id)
 {
 	/* Session 1, incarnation 1, one shard, one node, a window of 256. */
 	static const uint8_t opened[WIRE_OPEN_BYTES] = {
-		[0] = 1,  [8] = 1,  [12] = 1,
-		[14] = 1, [17] = 1, [WIRE_OPENED_KNOWS] = WIRE_KNOWS_EDIT | WIRE_KNOWS_PUSH
+		[0] = 1, [8] = 1, [12] = 1, [14] = 1, [17] = 1
 	};
 
 	post(r, client,
 	     &(struct wire_message) { .type = WIRE_OPENED,
 				      .id = id,
+				      .prior = RELEASE_FLOOR,
 				      .value = opened,
 				      .value_bytes = sizeof(opened) });
 }
@@ -222,6 +223,9 @@ static void run_client(struct txn_rig *r, uint32_t client)
 	uint32_t bytes;
 
 	client_core_tick(r->core[client], r->now_ns);
+	/* The store has no multi-gets. */
+	r->txns[client]->many[0] =
+		(struct txn_many_server) { .unreadable = 1, .retry_ns = UINT64_MAX };
 	txn_client_poll(r->txns[client], r->now_ns);
 	txn_client_check(r->txns[client]);
 	while ((bytes = client_core_output(r->core[client], payload, &server, &shard, r->now_ns))) {

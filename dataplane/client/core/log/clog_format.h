@@ -20,8 +20,8 @@
 #define CLOG_MAGIC	     0x31676f6c6e726163ull /* "carnlog1" */
 #define CLOG_ENTRY_BYTES_MAX 9400u		   /* small enough to be pushed with its request */
 #define CLOG_CHUNK_BYTES_MAX 65536u
-#define CLOG_LEASE_SHIFT     48u /* release 0.3.0 preserves those bits */
-#define CLOG_LENGTH_BYTES    4u	 /* before each record */
+#define CLOG_LEASE_SHIFT     48u
+#define CLOG_LENGTH_BYTES    4u /* before each record */
 
 /* A boundary between two groups of entries, which is also one between two records. */
 struct clog_place {

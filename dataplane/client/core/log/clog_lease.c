@@ -36,8 +36,7 @@ void clog_lease_on_read(struct clog *log, struct clog_head *h)
 {
 	const struct clog_head *old = &log->view.head;
 
-	/* L11: a restore or repair by release 0.3.0 drops the lease together with the heartbeats.
-	 */
+	/* L11: a stored head that was restored or repaired may lack its lease and heartbeats. */
 	if (h->history != 0 && h->heartbeats == 0 && is_hosted(log))
 		clog_set_lease_ms(h, CLOG_HOSTED_LEASE_MS);
 	uint64_t end_ns = clog_after_ns(log, clog_lease_ms(h) * NSEC_PER_MSEC * 4 / 3);

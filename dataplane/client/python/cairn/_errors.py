@@ -78,7 +78,8 @@ _STATUSES: dict[int, tuple[type[Error], str]] = {
     11: (IncrementError, "the sum would overflow a signed 64-bit integer"),
     12: (BadRequestError, "the request has an empty key, an invalid version or several leases"),
     13: (UnknownOutcomeError, _UNKNOWN),
-    15: (OldReleaseError, "a node's release does not support the request; upgrade all nodes"),
+    15: (OldReleaseError, "the nodes and libcairn are more than one release apart; "
+                          "upgrade the older side"),
     CLOSED: (ClosedError, "the client is closed, or this object was created before fork()"),
 }
 

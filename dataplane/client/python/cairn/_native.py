@@ -44,4 +44,4 @@ try:
     bridge_held_ns = _declare(_fast, "bridge_held_ns", c_uint64, c_void_p, c_uint64)
     version_compare = _declare(_fast, "version_compare", c_int, Version, Version)
 except (OSError, AttributeError) as error:
-    raise ImportError(f"cairn needs libcairn 0.3.0 or later: {error}") from error
+    raise ImportError(f"cairn needs libcairn 0.7.0 or later: {error}") from error

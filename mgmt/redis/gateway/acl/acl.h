@@ -10,7 +10,7 @@
  * key that starts after the input has arrived. Normally that is a direct read after a barrier.
  *
  * The line "maxmemory=BYTES" in the same key is the gateways' limit. It thereby shares the cache,
- * and can be changed in a full cluster. Releases before 0.5.0 preserve and ignore it.
+ * and can be changed in a full cluster.
  */
 #ifndef CAIRN_MGMT_REDIS_GATEWAY_ACL_H
 #define CAIRN_MGMT_REDIS_GATEWAY_ACL_H

@@ -39,7 +39,7 @@ struct flush {
 	uint64_t end_ns;		/* of the attempt's wait for edits to stop */
 	uint64_t enforced_ns, write_ns; /* the start and duration of the marker's last write */
 	uint64_t stamp;			/* from before the listing */
-	bool is_unguarded;		/* the marker has found no space, or a node ignores it */
+	bool is_unguarded;		/* the marker has found no space */
 	bool has_deleted;		/* a further listing only checks that no key is left */
 	enum outcome outcome;
 };
@@ -276,7 +276,6 @@ static void edits_stopped(struct flush_probe *p, enum outcome outcome)
 {
 	struct flush *f = CONTAINER(p, struct flush, probe);
 
-	f->is_unguarded |= outcome == OUTCOME_OLD_RELEASE;
 	f->stamp = p->stamp;
 	f->pass.done = listed;
 	f->pass.ignores_locks = f->is_unguarded;
