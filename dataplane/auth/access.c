@@ -244,7 +244,7 @@ bool access_allows(const struct keyring *k, const struct keyring_identity *clien
 	struct keyring_rule rule;
 
 	/* Most requests are ordinary reads that a rule allows. */
-	if (m->type == WIRE_GET && m->ts.writer != WIRE_READ_HELD &&
+	if (m->type == WIRE_GET && m->get.mode != WIRE_READ_HELD &&
 	    find_read_rule(k, client, m, &rule))
 		return true;
 	return allows_request(k, client, m);

@@ -26,14 +26,14 @@ static void enqueue(struct want_queue *q, struct piece_want want)
 void large_on_want(struct large *l, const struct frame_info *info, const struct wire_header *h,
 		   const struct wire_message *m)
 {
-	struct transfer *t = h->kind == WIRE_REQUEST ? NULL : transfer_of(l, m->ts);
+	struct transfer *t = h->kind == WIRE_REQUEST ? NULL : transfer_of(l, m->payload);
 
 	if (t && t->state == TRANSFER_REPLICATING)
 		t->received_ns = l->base->now_ns; /* keep the update waiting while a peer fetches */
 	if ((uint32_t)m->id >= PIECES_MAX)
 		return;
 	enqueue(&l->wants, (struct piece_want) {
-				   .name = m->ts,
+				   .name = m->payload,
 				   .wanted = load_u64(m->value),
 				   .first = (uint32_t)m->id,
 				   .turn = (uint32_t)(m->id >> 32),
@@ -60,7 +60,7 @@ static void send_piece(struct large *l, const struct piece_want *want, uint32_t 
 				   ? routes_client_bytes(l->tx, want->client.ip)
 				   : l->tx->path[want->to].size;
 	uint32_t part = piece_part_bytes(payload - min_u32(payload, HEADER_BYTES));
-	struct wire_message m = { .type = WIRE_PIECE, .ts = want->name };
+	struct wire_message m = { .type = WIRE_PIECE, .payload = want->name };
 
 	for (uint32_t at = 0; part != 0 && at < length; at += part) {
 		m.id = piece * PIECE_BYTES + at;
@@ -76,7 +76,7 @@ static void send_piece(struct large *l, const struct piece_want *want, uint32_t 
  */
 static void send_gone(struct large *l, const struct piece_want *want)
 {
-	struct wire_message m = { .type = WIRE_PIECE, .ts = want->name };
+	struct wire_message m = { .type = WIRE_PIECE, .payload = want->name };
 	const struct raft *raft = replica_raft(l->base->replica[want->shard]);
 	uint32_t term = raft && raft_role(raft) == RAFT_LEADER ? raft_term(raft) : 0;
 

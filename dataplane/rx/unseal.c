@@ -171,9 +171,9 @@ static __attribute__((noinline)) void deny(struct rx *rx, const struct burst_fra
 {
 	struct wire_message reply = { .type = WIRE_RESULT, .status = STATUS_DENIED, .id = m->id };
 
-	reply.ts.writer = replica_deny(rx->base->replica[f->header.shard], &f->header, m);
+	reply.refusal.is_final = replica_deny(rx->base->replica[f->header.shard], &f->header, m);
 	if (m->type == WIRE_WANT) /* report the payload as gone, so that the read is repeated */
-		reply = (struct wire_message) { .type = WIRE_PIECE, .ts = m->ts };
+		reply = (struct wire_message) { .type = WIRE_PIECE, .payload = m->payload };
 	guard_reject(rx->base->guard, GUARD_denied, f->info.source.ip);
 	rx->base->extra.auth.denied_principal = client->principal;
 	tx_reply(rx->tx, f->header.shard, f->header.session, &f->info.source, &reply);
@@ -186,13 +186,13 @@ bool unseal_permits(struct rx *rx, const struct burst_frame *f, const struct inb
 	const struct wire_message *m = &in->m;
 
 	if (!access_allows(g->keys, client->identity, m) ||
-	    (m->type == WIRE_WANT && !guard_may_fetch(g, client, m->ts))) {
+	    (m->type == WIRE_WANT && !guard_may_fetch(g, client, m->payload))) {
 		deny(rx, f, client, m);
 		return false;
 	}
 	if (m->type == WIRE_UNLOCK) /* T-OWNER: the engine compares the whole ID */
-		in->m.ts.version = (uint64_t)client->principal << LOCK_OWNER_SHIFT |
-				   (m->ts.version & LOCK_NONCE_MASK);
+		in->m.unlock.holder = (uint64_t)client->principal << LOCK_OWNER_SHIFT |
+				      (m->unlock.holder & LOCK_NONCE_MASK);
 	if (m->type != WIRE_OPEN)
 		return true;
 	open_session(rx, f, client, in);

@@ -177,7 +177,7 @@ static void deny(struct sequencer *q, const struct request *r, const struct inbo
 {
 	bool is_final = replica_deny(q->base->replica[r->header.shard], &r->header, &r->message);
 	const struct wire_message reply = { WIRE_RESULT, .status = STATUS_DENIED,
-					    .ts = { 0, is_final }, .id = r->message.id };
+					    .refusal.is_final = is_final, .id = r->message.id };
 
 	guard_reject(q->base->guard, GUARD_denied, r->source.ip);
 	q->base->extra.auth.denied_principal = named->principal;
@@ -267,7 +267,7 @@ bool sequencer_receive(struct sequencer *q, const struct frame_info *info,
 
 	if (!q || (h->shard != 0 && !q->is_raft) || h->kind != WIRE_REQUEST)
 		return m->type == WIRE_TXN;
-	r = upload_find(q, h, m->type == WIRE_TXN ? m->id : m->ts.version);
+	r = upload_find(q, h, m->type == WIRE_TXN ? m->id : m->upload.request);
 	if (r && m->type == WIRE_PIECE)
 		upload_on_piece(q, r, m, named);
 	else if (r)

@@ -10,7 +10,7 @@
 static void request_pieces(struct sequencer *q, struct request *r)
 {
 	uint8_t bitmap[WIRE_WANT_BYTES];
-	struct wire_message want = { WIRE_WANT, .ts = { r->message.id, 0 }, .value = bitmap,
+	struct wire_message want = { WIRE_WANT, .upload = { r->message.id, 0 }, .value = bitmap,
 				     .value_bytes = sizeof(bitmap) };
 	uint64_t wanted;
 	uint32_t first;

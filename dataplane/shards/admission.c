@@ -48,7 +48,7 @@ static bool is_retry(const struct wire_message *m)
 /* A lock request declares the size of its transaction's record if that is large, or else 0. */
 static uint64_t lock_record_bytes(const struct wire_message *m)
 {
-	return m->ts.version;
+	return m->txn_step.record_bytes;
 }
 
 enum status admission_of_edit(struct shards *s, uint16_t shard, const struct wire_message *m)

@@ -219,11 +219,11 @@ static bool starts_update(struct shards *s, const struct wire_header *h,
 			  const struct wire_message *m, struct entry *e)
 {
 	const struct wire_message val = { WIRE_VAL, .key_bytes = m->key_bytes, .key = m->key,
-					  .ts = entry_base_ts(m->flags, m->ts.version, m->prior) };
+					  .ts = entry_base_ts(m->flags, m->ts.version, m->base) };
 
 	if (!e || e->state == HERMES_VALID)
 		return true;
-	if (m->prior == 0 || !op_ts_same(val.ts, entry_ts(e)))
+	if (m->base == 0 || !op_ts_same(val.ts, entry_ts(e)))
 		return false;
 	(void)shards_step(s, h->shard,
 			  &(struct event) { EVENT_PEER, .header = h, .message = &val, .entry = e });

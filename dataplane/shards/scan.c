@@ -85,11 +85,11 @@ static void send_page(struct shards *s, struct scan_request *q)
 	replica_count_reads(s->base->replica[q->header.shard], 1, 0);
 	page->value[page->bytes++] = page->place == SCAN_END;
 	m->type = WIRE_VALUES;
-	m->ts.version = ++s->get_many_count;
-	m->prior = page->bytes;
-	for (; m->ts.writer < page->bytes; m->ts.writer += m->value_bytes) {
-		m->value = page->value + m->ts.writer;
-		m->value_bytes = (uint16_t)min_u32(page->bytes - m->ts.writer, part_max);
+	m->values.execution = ++s->get_many_count;
+	m->total_bytes = page->bytes;
+	for (; m->values.offset < page->bytes; m->values.offset += m->value_bytes) {
+		m->value = page->value + m->values.offset;
+		m->value_bytes = (uint16_t)min_u32(page->bytes - m->values.offset, part_max);
 		tx_merged_part(s->tx, q->header.shard, &reply,
 			       (uint64_t)q->needs_confirmation << q->header.shard);
 	}

@@ -207,10 +207,10 @@ static bool on_keys(struct verify *v, const struct wire_message *m)
 {
 	struct verify_pass *p = &v->pass;
 
-	if (m->prior != KIND_KEYS || m->ts.writer <= p->cursor ||
+	if (m->verify_kind != KIND_KEYS || m->verify.cursor <= p->cursor ||
 	    serve_count_keys(m->value, m->value_bytes) < 0)
 		return false;
-	p->cursor = m->ts.writer;
+	p->cursor = m->verify.cursor;
 	p->keys.count = p->keys.bytes = 0;
 	for (uint32_t at = 0, bytes; at < m->value_bytes; at += bytes) {
 		const struct entry *e = p->source == self(v) ? NULL : serve_find(v, m->value + at);
@@ -230,7 +230,7 @@ static bool on_samples(struct verify *v, uint8_t node, const struct wire_message
 	struct verify_pass *p = &v->pass;
 	struct verify_shard *shard = &v->shard[p->shard];
 
-	if (m->prior != KIND_SAMPLES ||
+	if (m->verify_kind != KIND_SAMPLES ||
 	    m->value_bytes != SAMPLES_HEAD_BYTES + p->keys.count * SAMPLE_BYTES ||
 	    !serve_decode_sample(m->value + 16, &p->round.follow[node].pick))
 		return false;
@@ -241,7 +241,7 @@ static bool on_samples(struct verify *v, uint8_t node, const struct wire_message
 	if (load_u64(m->value) <= PASS_NUMBER_MAX)
 		shard->number = max_u64(shard->number, load_u64(m->value));
 	p->round.follow[node].from_index = load_u64(m->value + 8);
-	p->round.index[node] = m->ts.version;
+	p->round.index[node] = m->verify.applied;
 	return true;
 }
 
@@ -299,17 +299,17 @@ static void send_request(struct verify *v)
 	struct verify_pass *p = &v->pass;
 	uint8_t me = verify_bit(self(v)), limit[2];
 	struct wire_message m = { .type = WIRE_VERIFY,
-				  .prior = KIND_SAMPLE,
+				  .verify_kind = KIND_SAMPLE,
 				  .id = p->id,
-				  .ts = { p->number, p->follow_id },
+				  .verify = { .pass = p->number, .follow_id = p->follow_id },
 				  .value = p->keys.data,
 				  .value_bytes = p->keys.bytes };
 	struct serve_response response;
 
 	if (p->phase == VERIFY_LIST) {
 		store_u16(limit, value_bytes_max(v));
-		m.prior = KIND_LIST;
-		m.ts.writer = p->cursor;
+		m.verify_kind = KIND_LIST;
+		m.verify.cursor = p->cursor;
 		m.value = limit;
 		m.value_bytes = sizeof(limit);
 	}
@@ -327,8 +327,8 @@ void pass_send_heartbeat(struct verify *v)
 {
 	const struct verify_pass *p = &v->pass;
 	const struct wire_message m = { .type = WIRE_VERIFY,
-					.prior = KIND_SAMPLE,
-					.ts.version = p->number };
+					.verify_kind = KIND_SAMPLE,
+					.verify.pass = p->number };
 
 	if (p->phase != VERIFY_IDLE && p->number != 0 && !v->base->apart)
 		tx_peers(v->tx, p->shard, p->round.nodes & (uint8_t)~verify_bit(self(v)), &m);

@@ -52,8 +52,9 @@ static void send_result(struct verify *v, uint16_t shard)
 {
 	const struct verify_result *result = &v->shard[shard].result;
 	const struct wire_message m = { .type = WIRE_VERIFY,
-					.prior = KIND_RESULT,
-					.ts = { result->stamp, result->suspects },
+					.verify_kind = KIND_RESULT,
+					.verify = { .stamp = result->stamp,
+						    .suspects = result->suspects },
 					.id = result->differing };
 
 	if (result->stamp != 0 && !v->base->apart && !v->base->failed)
@@ -288,18 +289,18 @@ static void on_request(struct verify *v, const struct wire_header *h, const stru
 	const struct verify_pass *p = &v->pass;
 	struct serve_response response;
 
-	if (m->ts.version > PASS_NUMBER_MAX)
+	if (m->verify.pass > PASS_NUMBER_MAX)
 		return;
-	if (m->ts.version != 0 && !has_ended(shard, m->ts.version)) {
+	if (m->verify.pass != 0 && !has_ended(shard, m->verify.pass)) {
 		shard->active_ns = v->base->now_ns;
 		shard->busy_ns = v->base->now_ns + v->base->config.verify.timeout_ns;
 	}
-	shard->number = max_u64(shard->number, m->ts.version);
+	shard->number = max_u64(shard->number, m->verify.pass);
 	if (p->phase != VERIFY_IDLE && p->shard == h->shard && !p->requested &&
-	    m->ts.version > p->number)
+	    m->verify.pass > p->number)
 		pass_stop(v);
 	/* The driver must know the latest result before it supersedes it. */
-	if (m->ts.version == 0)
+	if (m->verify.pass == 0)
 		send_result(v, h->shard);
 	if (serve_request(v, h->shard, h->from, m, &response))
 		tx_peers(v->tx, h->shard, verify_bit(h->from), &response.message);
@@ -307,10 +308,10 @@ static void on_request(struct verify *v, const struct wire_header *h, const stru
 
 static void on_result(struct verify *v, uint16_t shard, const struct wire_message *m)
 {
-	struct verify_result result = { m->ts.version, m->id, (uint8_t)m->ts.writer };
+	struct verify_result result = { m->verify.stamp, m->id, (uint8_t)m->verify.suspects };
 
-	if (result.stamp >> REVISION_BITS > PASS_NUMBER_MAX || m->ts.writer >> NODES_MAX != 0 ||
-	    result.stamp <= v->shard[shard].result.stamp)
+	if (result.stamp >> REVISION_BITS > PASS_NUMBER_MAX ||
+	    m->verify.suspects >> NODES_MAX != 0 || result.stamp <= v->shard[shard].result.stamp)
 		return;
 	adopt(v, shard, result);
 	publish(v);
@@ -320,7 +321,7 @@ void verify_receive(struct verify *v, const struct wire_header *h, const struct 
 {
 	if (h->cluster != v->base->sb.cluster || h->to_incarnation != v->base->sb.incarnation)
 		return;
-	switch (m->prior) {
+	switch (m->verify_kind) {
 	case KIND_RESULT:
 		on_result(v, h->shard, m);
 		break;

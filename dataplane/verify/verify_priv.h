@@ -11,19 +11,19 @@
 #include "dataplane/verify/verify.h"
 #include "replication/replica_inspect.h"
 
+/* The names are those of struct wire_verify. */
 enum verify_kind {
-	/* version: the result's stamp; id: differing keys; writer: bitmap of suspects */
+	/* stamp, suspects (a bitmap); id: differing keys */
 	KIND_RESULT = 1,
-	/* version: pass number; writer: cursor; value: u16 payload bytes that the paths carry */
+	/* pass, cursor; value: u16 payload bytes that the paths carry */
 	KIND_LIST = 2,
-	/* Response to LIST. writer: next cursor, or STORE_END; value: keys */
+	/* Response to LIST. cursor: the next one, or STORE_END; value: keys */
 	KIND_KEYS = 3,
-	/* version: pass number, or 0; writer: ID under which to follow the first key; value: keys
-	 */
+	/* pass, or 0; follow_id: under which to follow the first key; value: keys */
 	KIND_SAMPLE = 4,
 	/*
-	 * Response to SAMPLE. version: applied index; value: u64 highest pass number, u64 index
-	 * from which the first key is followed, its pick, and a sample for each key.
+	 * Response to SAMPLE. applied (an index); value: u64 highest pass number, u64 index from
+	 * which the first key is followed, its pick, and a sample for each key.
 	 */
 	KIND_SAMPLES = 5,
 };

@@ -65,7 +65,7 @@ bool edit_ok(const struct wire_message *m)
 	if (m->type == WIRE_UNLOCK)
 		return !lock_is_record(m->key, m->key_bytes);
 	if (!wire_is_edit(m->type))
-		return m->type != WIRE_CASV || m->ts.version <= m->value_bytes;
+		return m->type != WIRE_CASV || m->casv.compare_bytes <= m->value_bytes;
 	if (m->value_bytes < EDIT_HEAD_BYTES || edit_written_at(m) > m->value_bytes)
 		return false;
 	e = decode(m->value, m->value_bytes, m->flags);
@@ -84,7 +84,7 @@ uint32_t edit_written_at(const struct wire_message *m)
 {
 	if (wire_is_edit(m->type))
 		return EDIT_HEAD_BYTES + load_u16(m->value + 2);
-	return m->type == WIRE_CASV ? (uint32_t)m->ts.version : 0;
+	return m->type == WIRE_CASV ? (uint32_t)m->casv.compare_bytes : 0;
 }
 
 struct edit edit_of(const struct wire_message *m)
@@ -110,8 +110,8 @@ struct edit edit_of(const struct wire_message *m)
 		edit.guard = EDIT_IF_VALUE;
 	} else if (m->type == WIRE_UNLOCK) {
 		edit.guard = EDIT_IF_HOLDER;
-		edit.number = (int64_t)m->ts.version;
-		edit.short_id = lock_owner(m->ts.version) == 0; /* T-OWNER */
+		edit.number = (int64_t)m->unlock.holder;
+		edit.short_id = lock_owner(m->unlock.holder) == 0; /* T-OWNER */
 	} else if (m->type != WIRE_PUT) {
 		edit.guard = m->type == WIRE_DELV ? EDIT_IF_VERSION : EDIT_IF_ANY;
 		edit.change = EDIT_DELETE;

@@ -28,14 +28,15 @@ static bool is_bucket_count(uint32_t buckets)
 static bool is_valid_request(const struct digest *d, const struct wire_message *m)
 {
 	return m->value_bytes == 0 ||
-	       (m->value_bytes == WIRE_COMPARE_BYTES && is_bucket_count(m->ts.writer) &&
-		m->ts.writer <= d->buckets && (uint32_t)m->id < m->ts.writer / COMPARE_BUCKETS);
+	       (m->value_bytes == WIRE_COMPARE_BYTES && is_bucket_count(m->compare.buckets) &&
+		m->compare.buckets <= d->buckets &&
+		(uint32_t)m->id < m->compare.buckets / COMPARE_BUCKETS);
 }
 
 /* Flags the buckets whose sums differ from those in the request, and returns their bitmap. */
 static uint64_t flag_differences(struct digest *d, const struct wire_message *m)
 {
-	uint32_t buckets = m->ts.writer, first = (uint32_t)m->id * COMPARE_BUCKETS;
+	uint32_t buckets = m->compare.buckets, first = (uint32_t)m->id * COMPARE_BUCKETS;
 	uint64_t differing = 0;
 
 	for (uint32_t i = 0; i < m->value_bytes / 8u; i++) {
@@ -63,11 +64,11 @@ static void on_request(struct replica *r, const struct event *ev, struct actions
 		digest_start(d);
 	response = replica_send(r, a, replica_bit(ev->header->from), WIRE_COMPARE);
 	response->id = ev->message->id;
-	response->ts.writer = d->buckets;
+	response->compare.buckets = d->buckets;
 	if (d->phase != DIGEST_READY)
 		return;
 	response->flags = WIRE_READY;
-	response->ts.version = flag_differences(d, ev->message);
+	response->compare.differing = flag_differences(d, ev->message);
 }
 
 /*
@@ -127,13 +128,14 @@ void compare_request(struct replica *r, struct fetch_stream *stream, struct acti
 	m->id = id;
 	if (!has_sums(&j->compare, stream->cursor))
 		return;
-	m->ts.writer = j->compare.buckets;
+	m->compare.buckets = j->compare.buckets;
 	m->value = sums;
 	m->value_bytes = WIRE_COMPARE_BYTES;
 	for (uint32_t i = 0; i < COMPARE_BUCKETS; i++) {
 		uint32_t bucket = stream->cursor * COMPARE_BUCKETS + i;
 
-		store_u64(sums + 8 * i, digest_fold(d->sums, d->buckets, bucket, m->ts.writer));
+		store_u64(sums + 8 * i,
+			  digest_fold(d->sums, d->buckets, bucket, m->compare.buckets));
 		d->flags[bucket] = 0;
 	}
 	fetch_streams_pay(&j->streams, r->now_ns, WIRE_COMPARE_BYTES, r->config.join_bytes_per_s);
@@ -190,17 +192,18 @@ static void on_response(struct replica *r, const struct wire_message *m)
 	struct compare *c = &j->compare;
 	struct fetch_stream *stream = fetch_stream_asked(&j->streams, m->id >> 32);
 
-	if (!stream || !is_bucket_count(m->ts.writer))
+	if (!stream || !is_bucket_count(m->compare.buckets))
 		return;
 	fetch_stream_answered(&j->streams, stream, r->now_ns);
 	j->timeouts = 0;
 	stream->next = has_sums(c, stream->cursor + 1) ? stream->cursor + 1 : WALK_END;
 	if (c->phase == COMPARE_PROBING) {
 		stream->open = false;
-		start_hashing(r, m->ts.writer);
+		start_hashing(r, m->compare.buckets);
 	} else if (!(m->flags & WIRE_READY)) {
 		stream->ask_ns = r->now_ns + r->config.retransmit_ns;
-	} else if (has_sums(c, stream->cursor) && !flag_matches(h, stream->cursor, m->ts.version)) {
+	} else if (has_sums(c, stream->cursor) &&
+		   !flag_matches(h, stream->cursor, m->compare.differing)) {
 		join_begin_walk(r);
 	} else if (!fetch_stream_advance(&j->streams, stream)) {
 		c->phase = COMPARE_DONE;

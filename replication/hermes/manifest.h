@@ -75,7 +75,7 @@ void manifest_on_message(struct replica *r, const struct event *ev, struct actio
 /* Returns whether an INV or a recovered record refers to a manifest. */
 static inline bool manifest_is_named(const struct wire_message *m)
 {
-	return (m->prior & BASE_COMBINED) && m->request_id.client == 0 &&
+	return (m->base & BASE_COMBINED) && m->request_id.client == 0 &&
 	       (m->request_id.request & MANIFEST_COUNT_MASK) != 0;
 }
 

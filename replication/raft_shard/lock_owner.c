@@ -6,7 +6,7 @@
 
 bool lock_owner_differs(const struct raft_shard *rs, const struct event *ev)
 {
-	const uint64_t id = ev->message->ts.version;
+	const uint64_t id = ev->message->unlock.holder;
 	uint64_t holder;
 
 	if (ev->message->type != WIRE_UNLOCK || lock_owner(id) == 0)

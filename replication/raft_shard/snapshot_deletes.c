@@ -61,10 +61,10 @@ static void fill_hello(const struct replica *r, uint8_t to, struct wire_message 
 
 	if (rs->send.active && to == rs->send.to) {
 		hello->id = rs->send.start | HELLO_DONOR | (r->limits.crowded ? HELLO_CROWDED : 0);
-		hello->ts.version = rs->applied;
+		hello->hello.index = rs->applied;
 	} else if (p->active && p->phase != RECEIVE_SESSIONS && to == p->donor) {
 		hello->id = p->start;
-		hello->ts.version = snapshot_deletes_covered(p);
+		hello->hello.index = snapshot_deletes_covered(p);
 	}
 }
 
@@ -78,7 +78,7 @@ void snapshot_deletes_fill_hellos(const struct replica *r, struct actions *a)
 void snapshot_deletes_on_hello(struct replica *r, const struct event *ev)
 {
 	const struct wire_header *h = ev->header;
-	uint64_t id = ev->message->id, index = ev->message->ts.version;
+	uint64_t id = ev->message->id, index = ev->message->hello.index;
 	struct snapshot_receive *p = &raft_shard_of(r)->receive;
 	struct snapshot_send *v = &raft_shard_of(r)->send;
 
@@ -188,8 +188,8 @@ static void request(struct replica *r, struct fetch_stream *stream, struct actio
 
 	stream->silent += stream->chunk != 0;
 	m->id = fetch_stream_ask(&p->deletes.streams, stream, r->now_ns, r->config.retransmit_ns);
-	m->ts.version = snapshot_deletes_covered(p);
-	m->ts.writer = FETCH_DELETES;
+	m->snapshot_fetch.above = snapshot_deletes_covered(p);
+	m->snapshot_fetch.content = FETCH_DELETES;
 }
 
 void snapshot_deletes_tick(struct replica *r, struct actions *a)
@@ -235,7 +235,7 @@ static void on_copied(struct replica *r, struct fetch_stream *stream, const stru
 {
 	const struct snapshot_receive *p = &raft_shard_of(r)->receive;
 
-	if (m->ts.version != p->start || load_u64(m->value) > snapshot_deletes_covered(p))
+	if (m->copied.start != p->start || load_u64(m->value) > snapshot_deletes_covered(p))
 		end_walk(r, false); /* the donor has dropped the pass */
 	else
 		fetch_stream_end(stream, m, WALK_MAX);

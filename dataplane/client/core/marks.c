@@ -60,14 +60,15 @@ static void schedule_refresh(const struct client_core *c, struct server_session 
 bool marks_on_opened(struct client_core *c, struct server_session *ss, const struct wire_message *m)
 {
 	struct shard *s = session_shard(c, ss);
-	struct mark_report report = mark_report_decode(m->ts.version);
+	struct mark_report report = mark_report_decode(m->opened.horizon);
 	bool has_marks = release_supports(ss->release, FEATURE_MARKS) &&
 			 release_supports(core_release(c), FEATURE_MARKS);
 
 	/* An older node reports only the age of its horizon, which proves nothing after a pause. */
 	if (!has_marks) {
-		schedule_refresh(c, ss, m->ts.version ? m->ts.version / NSEC_PER_MSEC : UINT64_MAX);
-		return m->ts.version == UINT64_MAX;
+		schedule_refresh(
+			c, ss, m->opened.horizon ? m->opened.horizon / NSEC_PER_MSEC : UINT64_MAX);
+		return m->opened.horizon == UINT64_MAX;
 	}
 	promote(s);
 	s->marks.newest = (struct client_mark) { .mark = mark_make(ss->incarnation, report.ms),

@@ -60,7 +60,7 @@ static bool waits_for_itself(const struct shards *s, const struct wire_message *
 {
 	uint64_t stored = log_record_bytes(s->log);
 
-	return stored <= record->ts.writer && other_incoming <= stored / 2;
+	return stored <= record->txn_step.earlier_bytes && other_incoming <= stored / 2;
 }
 
 /*

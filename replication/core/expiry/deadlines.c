@@ -8,7 +8,7 @@
 #define WALL_AGREES_MS	100 /* a clock further ahead of the majority is considered wrong */
 #define REPORT_NS	(3 * NSEC_PER_MSEC) /* a held clock is reported this soon after a new TTL */
 
-/* Flags in ts.writer of WIRE_CLOCKS. */
+/* For struct wire_clocks. */
 #define CLOCKS_MAY_STOP 1u
 #define CLOCKS_PENDING	2u /* the sender has yet to count the outage before its start */
 #define CLOCKS_DATED	4u /* the sender has committed nothing since the date in `id` */
@@ -253,15 +253,15 @@ static struct wire_message make_report(struct replica *r)
 
 	check_contact(r, r->now_ns);
 	deadlines_update_writers(r, r->now_ns);
-	m.ts.version = replica_mark(r, r->now_ns);
-	m.ts.writer = (r->config.confirm_reads ? CLOCKS_MAY_STOP : 0) |
-		      (o->is_pending ? CLOCKS_PENDING : 0) | (is_blank(r) ? CLOCKS_DATED : 0);
+	m.clocks.mark = replica_mark(r, r->now_ns);
+	m.clocks.flags = (r->config.confirm_reads ? CLOCKS_MAY_STOP : 0) |
+			 (o->is_pending ? CLOCKS_PENDING : 0) | (is_blank(r) ? CLOCKS_DATED : 0);
 	if (o->has_contact || own->bytes == 0) {
 		m.value_bytes = clocks_pack(&r->clocks, own_wall_ms(r, r->now_ns), r->now_ns,
 					    r->packed_clocks);
 		return m;
 	}
-	m.ts.writer |= CLOCKS_DATED;
+	m.clocks.flags |= CLOCKS_DATED;
 	m.id = load_u64(own->data);
 	m.value_bytes = own->bytes;
 	memcpy(r->packed_clocks, own->data, own->bytes);
@@ -279,7 +279,7 @@ void deadlines_send_clocks(struct replica *r, uint8_t to, struct actions *a)
 	for (; to != 0 && actions_room(a); to &= to - 1) {
 		uint8_t node = (uint8_t)__builtin_ctz(to);
 
-		if (!(m.ts.writer & CLOCKS_DATED))
+		if (!(m.clocks.flags & CLOCKS_DATED))
 			m.id = r->marks[node].received;
 		*replica_send(r, a, replica_bit(node), WIRE_CLOCKS) = m;
 	}
@@ -290,11 +290,11 @@ static void note_outage(struct replica *r, uint8_t from, const struct wire_messa
 	struct outage *o = &r->outage;
 
 	o->counted &= (uint8_t)~replica_bit(from);
-	if (!(m->ts.writer & CLOCKS_PENDING))
+	if (!(m->clocks.flags & CLOCKS_PENDING))
 		o->counted |= replica_bit(from);
 	if (!o->is_pending)
 		return;
-	if (m->ts.writer & CLOCKS_DATED)
+	if (m->clocks.flags & CLOCKS_DATED)
 		outage_store(o, from, m->value, m->value_bytes, m->id);
 	else
 		o->is_refuted = true;
@@ -310,10 +310,10 @@ void deadlines_on_clocks(struct replica *r, const struct event *ev)
 		r->counters.stale_incarnation++;
 		return;
 	}
-	if (!(m->ts.writer & CLOCKS_DATED))
-		mark_history_add(&r->marks[h->from], (struct mark_echo) { m->ts.version, m->id });
+	if (!(m->clocks.flags & CLOCKS_DATED))
+		mark_history_add(&r->marks[h->from], (struct mark_echo) { m->clocks.mark, m->id });
 	r->clocks.unstoppable &= (uint8_t)~replica_bit(h->from);
-	if (!(m->ts.writer & CLOCKS_MAY_STOP))
+	if (!(m->clocks.flags & CLOCKS_MAY_STOP))
 		r->clocks.unstoppable |= replica_bit(h->from);
 	deadlines_update_writers(r, r->now_ns);
 	if (clocks_merge(&r->clocks, h->from, m->value, m->value_bytes, r->now_ns))

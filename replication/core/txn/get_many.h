@@ -5,13 +5,11 @@
  *
  * WIRE_GET_MANY
  *   key      any key of the frame's shard. It only routes the request.
- *   version  the largest response in bytes, or 0 for a response of one datagram
+ *   head     struct wire_get_many
  *   value    for each key: u16 length, plus GET_MANY_NO_VALUE to omit its value; the key
  *
- * A refusal is a WIRE_RESULT. Any other response is sent in order as WIRE_VALUES messages:
- *   version  a number that differs for each execution, so that their parts are not mixed
- *   writer   the offset of this part
- *   prior    the length of the response
+ * A refusal is a WIRE_RESULT. Any other response is sent in order as WIRE_VALUES messages
+ * (struct wire_values).
  *
  * The response starts with a u64 bitmap of the worker's shards that cannot read locally, and the u8
  * number of workers. One item per key follows, as many as fit. An item starts with its kind:
@@ -20,10 +18,10 @@
  *   GET_MANY_PLAIN    u64 version, u32 writer, u16 length, the value
  *   GET_MANY_TIMED    the same, with the u64 remaining TTL in milliseconds before the value
  *
- * With the flag GET_MANY_MERGED, the keys are independent GETs and form no
- * snapshot. The request's key and version are unused. Each VALUES message is complete in itself: it
- * has the head above and whole items, `writer` is the index of its first key, and `durability` is
- * that of a GET's result. Every key gets an item, and an absent one has this kind:
+ * With the flag GET_MANY_MERGED, the keys are independent GETs and form no snapshot. The request's
+ * key and size limit are unused. Each VALUES message is complete in itself: it has the head above
+ * and whole items, and `durability` is that of a GET's result. Every key gets an item, and an
+ * absent one has this kind:
  *   GET_MANY_NOT_FOUND  like PLAIN, with a length of 0
  */
 #ifndef CAIRN_REPLICATION_CORE_TXN_GET_MANY_H

@@ -25,7 +25,7 @@ enum lock_access lock_access_of(const struct wire_message *m, uint64_t *ret_id)
 	bool record = lock_is_record(m->key, m->key_bytes);
 	struct edit edit;
 
-	if (record && m->type == WIRE_GET && m->ts.writer == WIRE_READ_HELD) {
+	if (record && m->type == WIRE_GET && m->get.mode == WIRE_READ_HELD) {
 		*ret_id = lock_record_id(m->key);
 		return LOCK_ACCESS_OWN;
 	}

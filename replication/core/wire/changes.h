@@ -46,7 +46,7 @@
 
 static inline bool changes_read_yields(const struct wire_message *m, uint32_t ops, uint32_t ops_max)
 {
-	return m->type == WIRE_GET && m->ts.writer == WIRE_READ_WATCH && ops > ops_max / 2;
+	return m->type == WIRE_GET && m->get.mode == WIRE_READ_WATCH && ops > ops_max / 2;
 }
 
 #endif
