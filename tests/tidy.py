@@ -87,6 +87,8 @@ PARTS = {"replication/core": {"expiry": [], "session": [], "space": ["expiry", "
          "mgmt/redis/gateway": {"admin": [], "acl": ["admin"], "pubsub": ["admin"],
                                 "execution": ["acl", "admin"],
                                 "connection": ["acl", "admin", "execution", "pubsub"]}}
+# Directories that share a sibling's state, and so its position in INSIDE.
+BESIDE = {("dataplane", "space"): "shards"}
 # What the folders above may include of replication/, besides replica*.h.
 OPEN = {"core", "membership"}
 # They read and write the records of raft shards without a replica.
@@ -296,7 +298,7 @@ def check_inside(t, path, line, name):
     """An include from one folder to another of the same top folder."""
     top = path.split("/")[0]
     inside = INSIDE.get(top)
-    here, there = inner_folder(path), inner_folder(name)
+    here, there = (BESIDE.get((top, f), f) for f in (inner_folder(path), inner_folder(name)))
     for parent, parts in PARTS.items():
         source, target = (os.path.relpath(os.path.dirname(p), parent) for p in (path, name))
         if source in parts and target in parts and target not in [source, *parts[source]]:

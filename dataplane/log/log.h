@@ -2,7 +2,7 @@
 /*
  * A worker's write-ahead log and the store that it persists. The log is a ring of segments.
  * compaction.c rewrites the live records of the oldest segments from memory, space.c decides
- * whether an append may proceed, and capacity.c limits the amount of live data.
+ * whether an append may proceed, and space/log_capacity.c limits the live data.
  *
  * A "body" is the payload of a large value. It is logged as a series of fragments ("pieces").
  */
@@ -22,7 +22,7 @@
  */
 enum log_fill { LOG_HAS_SPACE, LOG_REFUSES, LOG_OVERFULL };
 
-/* How the quota (dataplane/shards/quota.h) changes the log's figures for admission control. */
+/* How the quota (dataplane/space/quota.h) changes the log's figures for admission control. */
 struct log_quota {
 	uint64_t excess; /* usable bytes that the smallest node lacks */
 	uint64_t extra;	 /* bytes that count as live in addition */
@@ -86,7 +86,7 @@ void log_poll_pruning(struct log *l);
  */
 void log_collect(struct log *l, uint16_t shard, struct entry *e);
 
-/* ---- capacity.c
+/* ---- space/log_capacity.c
  * ---------------------------------------------------------------------------------- */
 
 /* Live bytes in the log, the maximum allowed, and the resulting fill level. */

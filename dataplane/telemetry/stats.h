@@ -113,7 +113,7 @@ _Static_assert(offsetof(struct worker_stats, lag) - offsetof(struct worker_stats
 
 #define STATS_EXTRA_BYTES 2048u
 
-/* A worker's space for hosted databases (dataplane/shards/hosted_space.c). */
+/* A worker's space for hosted databases (dataplane/space/hosted_space.c). */
 struct hosted_stats {
 	uint64_t used_bytes, used_keys;
 	/* The most that all databases together could reserve, given the other writers' data. */

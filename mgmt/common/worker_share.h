@@ -6,7 +6,7 @@
 #ifndef CAIRN_MGMT_COMMON_WORKER_SHARE_H
 #define CAIRN_MGMT_COMMON_WORKER_SHARE_H
 
-#include "dataplane/shards/quota.h"
+#include "dataplane/space/quota.h"
 #include "mgmt/common/config.h"
 
 #define WORKER_RAFT_ENTRIES 8192u /* that each Raft shard keeps in memory */

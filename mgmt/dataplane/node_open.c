@@ -10,7 +10,7 @@
 #include <unistd.h>
 
 #include "dataplane/background.h"
-#include "dataplane/shards/quota.h"
+#include "dataplane/space/quota.h"
 #include "mgmt/common/config_reads.h"
 #include "mgmt/common/config_timers.h"
 #include "mgmt/common/ctl_proto.h"

@@ -6,7 +6,7 @@
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 
-#include "dataplane/shards/quota.h"
+#include "dataplane/space/quota.h"
 #include "mgmt/cairnd/api/api_capacity.h"
 #include "mgmt/common/footprint.h"
 #include "mgmt/common/worker_share.h"

@@ -9,7 +9,7 @@
 
 /*
  * Live data in thousandths of a log's usable capacity. From LOG_REFUSES on, growth is refused until
- * usage is below LOG_TIGHT (dataplane/log/capacity.c).
+ * usage is below LOG_TIGHT (dataplane/space/log_capacity.c).
  */
 #define LOG_TIGHT   820u
 #define LOG_REFUSES 850u

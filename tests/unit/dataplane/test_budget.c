@@ -10,7 +10,7 @@
 
 #include <cmocka.h>
 
-#include "dataplane/shards/budget.h"
+#include "dataplane/space/budget.h"
 #include "replication/core/splitmix.h"
 
 #define TRIALS 200000u

@@ -8,8 +8,8 @@
  * update counts as a new key of the largest size. One update is always allowed, so that none of
  * them starves. The reserve covers those.
  */
-#ifndef CAIRN_DATAPLANE_SHARDS_BUDGET_H
-#define CAIRN_DATAPLANE_SHARDS_BUDGET_H
+#ifndef CAIRN_DATAPLANE_SPACE_BUDGET_H
+#define CAIRN_DATAPLANE_SPACE_BUDGET_H
 
 #include "storage/record.h"
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "dataplane/shards/quota.h"
+#include "dataplane/space/quota.h"
 
 #include "dataplane/shards/shards.h"
 #include "replication/replica.h"

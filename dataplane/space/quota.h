@@ -4,8 +4,8 @@
  * worker's store and log as if they were on the smallest data node, so whatever it admits fits
  * every node, including the absent ones.
  */
-#ifndef CAIRN_DATAPLANE_SHARDS_QUOTA_H
-#define CAIRN_DATAPLANE_SHARDS_QUOTA_H
+#ifndef CAIRN_DATAPLANE_SPACE_QUOTA_H
+#define CAIRN_DATAPLANE_SPACE_QUOTA_H
 
 #include "replication/core/space/capacity.h"
 #include "storage/store.h"

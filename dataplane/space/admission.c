@@ -2,7 +2,7 @@
 /* Admission control: limits new updates by the free space in the store and the log. */
 #include "dataplane/shards/shards.h"
 
-#include "dataplane/shards/budget.h"
+#include "dataplane/space/budget.h"
 #include "replication/core/space/prune.h"
 #include "replication/core/space/reserve.h"
 #include "replication/replica.h"
