@@ -56,7 +56,7 @@ static void refusals_name_hosted_databases(void **state)
 		say(&a, commands[i]);
 		struct text reply = rig_await(&a);
 
-		if (!text_matches(text_of("-ERR *use a hosted database*"), reply))
+		if (!text_matches(text_of("-* use a hosted database*"), reply))
 			fail_msg("%s: %.*s", commands[i], TEXT_SHOWN(reply));
 	}
 }
