@@ -256,8 +256,6 @@ static const struct ctl_command commands[] = {
 	 "command if the node was added with the wrong address, or if it moved at the same\n"
 	 "time as the other nodes.",
 	 options_change, member_address, 2, 2, CTL_CHANGES},
-	{"member replace", "OLD NEW", "Older spelling of node register NEW --replaces OLD",
-	 NULL, options_replace, member_replace, 2, 2, CTL_CHANGES},
 	{"node lock", "[NODE]", "Take or renew a node's restart lock for one minute",
 	 "cluster restart holds this lock on every node. A maintenance script can take it\n"
 	 "to keep rolling restarts out. Exits with 5 if another owner holds the lock.",
@@ -470,8 +468,6 @@ static const struct ctl_command commands[] = {
 	{"kv persist", "KEY", "Remove the TTL of a key",
 	 "Prints the new version. Exits with 3 if the key does not exist.",
 	 options_kv, kv_keep, 1, 1, CTL_CHANGES},
-	{"kv keep", "KEY", "Alias for kv persist",
-	 NULL, options_kv, kv_keep, 1, 1, CTL_CHANGES},
 	{"kv txn", "FILE|-", "Run a transaction on several keys",
 	 "Reads comparisons, then-operations and else-operations, one per line:\n"
 	 "\n"

@@ -227,13 +227,6 @@ static const struct ctl_option options_add[] = {
 	{"yes", NULL, "do not ask for confirmation", 'y'},
 	{0},
 };
-static const struct ctl_option options_replace[] = {
-	OPTION_DIR, OPTION_SOCKET, OPTIONS_CHANGE,
-	{"address", "ADDRESS", "IPv4 address of the new node ([net] address)", 'a'},
-	{"id", "ID", "ID of the new node ([node] id; default: lowest unused ID)", 0},
-	{"yes", NULL, "do not ask for confirmation", 'y'},
-	{0},
-};
 static const struct ctl_option options_node[] = {
 	OPTION_DIR, OPTION_SOCKET,
 	{"wait", "TIME", "time to wait for completion; 0s returns immediately (default 60s)", 'w'},

@@ -67,8 +67,7 @@ static const char *nearest_command(const struct ctl_command *table, const char *
 	unsigned best_distance = 4, d;
 
 	for (; table->path; table++) {
-		d = min_u32(distance(path, table->path),
-			    distance(path, catalog_old_path(table->path)));
+		d = distance(path, table->path);
 		if (d < best_distance && !catalog_is_hidden(table->path)) {
 			best_distance = d;
 			best = table->path;
@@ -90,8 +89,7 @@ static const struct ctl_command *command_find(const struct ctl_command *table, c
 	if (strcmp(path, "get") == 0 || strcmp(path, "put") == 0)
 		return kv_command_find(table, path);
 	for (; table->path; table++)
-		if (strcmp(table->path, path) == 0 ||
-		    strcmp(catalog_old_path(table->path), path) == 0)
+		if (strcmp(table->path, path) == 0)
 			return table;
 	return NULL;
 }
@@ -497,7 +495,7 @@ int args_help(const struct ctl_command *table, const char *path, FILE *out)
 	if (path && !group_exists(table, path))
 		return fail_command(table, path);
 	if (path)
-		help_group(table, strcmp(path, "member") == 0 ? "node" : path, out);
+		help_group(table, path, out);
 	else
 		help_overview(out);
 	return CTL_EXIT_OK;
@@ -518,21 +516,18 @@ static json_t *dump_options(const struct ctl_option *options)
 	return list;
 }
 
-/* `path` is the command's own, or its older spelling. */
-static json_t *dump_command(const struct ctl_command *c, const char *path)
+static json_t *dump_command(const struct ctl_command *c)
 {
 	static const char *const effects[] = { [CTL_UNSAID] = "?",
 					       [CTL_LOOKS] = "looks",
 					       [CTL_CHANGES] = "changes",
 					       [CTL_HERE] = "here" };
-	bool is_alias = path != c->path;
 
-	return json_pack("{s:s, s:s, s:s, s:s?, s:o, s:i, s:i, s:s, s:b, s:s*}", "path", path,
+	return json_pack("{s:s, s:s, s:s, s:s?, s:o, s:i, s:i, s:s, s:b}", "path", c->path,
 			 "arguments", c->arguments, "summary", c->summary, "help", c->help,
 			 "options", dump_options(c->options), "argument_min", (int)c->argument_min,
 			 "argument_max", (int)c->argument_max, "effect", effects[c->effect],
-			 "hidden", is_alias || catalog_is_hidden(path), "alias_of",
-			 is_alias ? c->path : NULL);
+			 "hidden", catalog_is_hidden(c->path));
 }
 
 void args_dump(const struct ctl_command *table, FILE *out)
@@ -540,13 +535,8 @@ void args_dump(const struct ctl_command *table, FILE *out)
 	json_t *commands = json_array();
 	json_t *whole;
 
-	for (; table->path; table++) {
-		const char *old = catalog_old_path(table->path);
-
-		json_array_append_new(commands, dump_command(table, table->path));
-		if (old != table->path)
-			json_array_append_new(commands, dump_command(table, old));
-	}
+	for (; table->path; table++)
+		json_array_append_new(commands, dump_command(table));
 	whole = json_pack("{s:s, s:o, s:o}", "schema", "cairn.commands/1", "commands", commands,
 			  "common_options", dump_options(common_options));
 	json_dumpf(whole, out, JSON_INDENT(2));

@@ -34,28 +34,9 @@ const struct catalog_topic catalog_topics[] = {
 };
 
 /* clang-format off */
-static const struct {
-	const char *path, *old;
-} renamed[] = {
-	{ "backups export", "backup" },
-	{ "backups restore", "restore" },
-	{ "node add", "cluster add" },
-	{ "node address", "cluster address" },
-	{ "node drain", "member drain" },
-	{ "node list", "member list" },
-	{ "node locate", "member address" },
-	{ "node promote", "member promote" },
-	{ "node register", "member add" },
-	{ "node remove", "member remove" },
-	{ "node replace", "cluster replace" },
-	{ "node undrain", "member undrain" },
-};
-
 static const char *const hidden[] = {
 	"backups run",
 	"bench load",
-	"kv keep",
-	"member replace",
 	"node configure",
 	"node lock",
 	"provision",
@@ -63,14 +44,6 @@ static const char *const hidden[] = {
 	"remote",
 };
 /* clang-format on */
-
-const char *catalog_old_path(const char *path)
-{
-	for (size_t i = 0; i < ARRAY_LEN(renamed); i++)
-		if (strcmp(renamed[i].path, path) == 0)
-			return renamed[i].old;
-	return path;
-}
 
 bool catalog_is_hidden(const char *path)
 {

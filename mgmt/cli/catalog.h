@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* How cairnctl presents its command table: the overview, hidden commands and older spellings. */
+/* How cairnctl presents its command table: the overview and the hidden commands. */
 #ifndef CAIRN_MGMT_CLI_CATALOG_H
 #define CAIRN_MGMT_CLI_CATALOG_H
 
@@ -12,9 +12,6 @@ struct catalog_topic {
 	const char *summary;
 };
 extern const struct catalog_topic catalog_topics[];
-
-/* Returns the spelling that release 0.4.0 has for a renamed command, and otherwise `path`. */
-const char *catalog_old_path(const char *path);
 
 /* Returns true if lists of commands omit this one. It still works and has its own help. */
 bool catalog_is_hidden(const char *path);

@@ -27,7 +27,6 @@ class Command(TypedDict):
     help: str | None
     options: list[Option]
     hidden: bool
-    alias_of: NotRequired[str]
 
 
 class Table(TypedDict):

@@ -81,9 +81,7 @@ def option_table(options: list[Option]) -> str:
 
 def cli_page(cairnctl: str, others: list[str]) -> list[str]:
     cli: Table = json.loads(output(cairnctl, "--dump-commands"))
-    hidden = [[f"`{c['path']}`",
-               f"Older spelling of `{c['alias_of']}`" if "alias_of" in c else inline(c["summary"])]
-              for c in cli["commands"] if c["hidden"]]
+    hidden = [[f"`{c['path']}`", inline(c["summary"])] for c in cli["commands"] if c["hidden"]]
     cli["commands"] = [c for c in cli["commands"] if not c["hidden"]]
     options = [o for c in cli["commands"] for o in c["options"]]
     # Describe an option once if many commands have it and all describe it in the same way.

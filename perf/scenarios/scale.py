@@ -124,7 +124,7 @@ class Lab(servers.Lab):
 
     def has_joined(self) -> bool:
         return any(m["node"] == self.next_node - 1 and m["role"] == "member"
-                   for m in self.json("member", "list", "--socket",
+                   for m in self.json("node", "list", "--socket",
                                       self.description["control"][0])["members"])
 
     def join(self) -> float:
@@ -169,7 +169,7 @@ def measure_cairn(work: Workspace, args: argparse.Namespace, engine: str, keys: 
             record("restart", lab.restart())
         lab.wait_until_idle()
         if "backup" in args.only or "restore" in args.only:
-            record("backup", timed(lambda: lab.ctl("backup", backup, "--rate", 0)))
+            record("backup", timed(lambda: lab.ctl("backups", "export", backup, "--rate", 0)))
         if "join" in args.only:
             record("join", lab.join())
         if "verify" in args.only:
@@ -178,7 +178,7 @@ def measure_cairn(work: Workspace, args: argparse.Namespace, engine: str, keys: 
             times |= lab.join_under_load(args.secs)
     if "restore" in args.only:
         with Lab(work, engine, keys, "--for-backup", backup) as lab:
-            record("restore", timed(lambda: lab.ctl("restore", backup)))
+            record("restore", timed(lambda: lab.ctl("backups", "restore", backup)))
     Path(backup).unlink(missing_ok=True)
     return times
 

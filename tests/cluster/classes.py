@@ -541,18 +541,18 @@ def member_command(rig, *args):
 def drain_undrain(rig):
     member = rig.member()
     rig.mark([member])
-    member_command(rig, "member", "drain", str(member))
+    member_command(rig, "node", "drain", str(member))
     shrunk(rig, [member])
-    member_command(rig, "member", "undrain", str(member))
+    member_command(rig, "node", "undrain", str(member))
 
 
 @fault_class("operator")
 def drain_leader(rig):
     leader = rig.view_leader()
     rig.mark([leader])
-    member_command(rig, "member", "drain", str(leader))
+    member_command(rig, "node", "drain", str(leader))
     shrunk(rig, [leader])
-    member_command(rig, "member", "undrain", str(leader))
+    member_command(rig, "node", "undrain", str(leader))
 
 
 @fault_class("operator")
@@ -572,9 +572,9 @@ def drain_during_kill(rig):
     drained, killed = [n for n in rig.data_nodes() if n != leader][:2]
     rig.kill_node(killed)
     rig.mark([drained])
-    member_command(rig, "member", "drain", str(drained))
+    member_command(rig, "node", "drain", str(drained))
     shrunk(rig, [drained, killed])
-    member_command(rig, "member", "undrain", str(drained))
+    member_command(rig, "node", "undrain", str(drained))
 
 
 def roles(rig):
@@ -626,7 +626,7 @@ def grow_and_shrink(rig):
     new = add(rig) + add(rig)
     rig.more_load(300)
     for node in new:
-        member_command(rig, "member", "remove", str(node), "--yes")
+        member_command(rig, "node", "remove", str(node), "--yes")
     gone(rig, new)
 
 

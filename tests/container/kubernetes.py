@@ -291,7 +291,7 @@ def add_member(node):
     poll(lambda: "the volume is empty" in attempt("kubectl", "logs", name).stdout, 180,
          f"{name} waits for init")
     run("kubectl", "exec", name, "--", "cairn-container", "init", "--join")
-    ctl(0, "member", "add", f"node{node}", "--id", node, "--address", addresses()[name])
+    ctl(0, "node", "register", f"node{node}", "--id", node, "--address", addresses()[name])
 
 
 def scale(cluster, load):
@@ -303,7 +303,7 @@ def scale(cluster, load):
     note(f"four nodes: {load.verify(load.snapshot())}")
     refused = attempt("helm", "upgrade", "cairn", CHART, "--reuse-values", "--set=replicas=3")
     expect("node remove" in refused.stderr, refused)
-    ctl(0, "member", "remove", "node3", "--yes")
+    ctl(0, "node", "remove", "node3", "--yes")
     run("kubectl", "delete", "pvc", "data-cairn-3", "--wait=false")
     upgrade("--set=replicas=3", *WAIT)
 
@@ -334,7 +334,7 @@ def restore(cluster, load):
     run("kubectl", "patch", "secret", "cairn", "-p", json.dumps({"data": {"cluster.keys": keys}}))
     run("kubectl", "delete", "configmap", "cairn-init")
     cluster.add_volumes(1)
-    ctl(0, "member", "remove", "node2", "--yes")
+    ctl(0, "node", "remove", "node2", "--yes")
     run("kubectl", "delete", "pvc/data-cairn-2", "pod/cairn-2")
     add_member(2)
     await_health()

@@ -387,12 +387,12 @@ def cluster(host):
 
     nodes[2].stop()
     nodes[2].mounts["/var/lib/cairn"] = host.volume("replacement")
-    done = nodes[0].execute("cairnctl", "member", "remove", "node2", "--yes")
+    done = nodes[0].execute("cairnctl", "node", "remove", "node2", "--yes")
     expect(done.returncode == 0, done)
     nodes[2].start(42)
     host.publish(*nodes)
     nodes[2].init("--join")
-    done = nodes[0].execute("cairnctl", "member", "add", "node2", "--id", "2", "--address",
+    done = nodes[0].execute("cairnctl", "node", "register", "node2", "--id", "2", "--address",
                             nodes[2].address, "--wait", "2m")
     expect(done.returncode == 0, done)
     check("volume-replaced")

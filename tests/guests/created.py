@@ -231,7 +231,7 @@ def check_cluster(c, machines):
     nodes = c.query("config get memory.keys_max")["nodes"]
     expect([int(node["settings"]["memory.keys_max"]) for node in nodes]
            == [KEYS_MAX] * len(machines), nodes)
-    members = c.query("member list")["members"]
+    members = c.query("node list")["members"]
     expect(len(members) == len(machines), members)
     records = "".join(f"{key}\t{value}\n" for key, value in c.records.items())
     Path(c.path("records")).write_text(records)

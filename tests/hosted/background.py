@@ -41,7 +41,7 @@ class Writer:
 
 def expect_restored(lab, database, backup, least):
     host = database.report(0).pid
-    lab.ctl("restore", backup, "--force", code=0, timeout=600)
+    lab.ctl("backups", "restore", backup, "--force", code=0, timeout=600)
     until(lambda: (r := database.report(0)) and r.pid != host, 60, "the host restarts")
     with database.connect() as client:
         last = int(client("GET", "last"))
@@ -72,7 +72,8 @@ def busy(lab):
         interval = (time.monotonic() - began) / KEYS
         with Workers(database, 1, read, timeout=60):
             for name, *since in ("full",), ("next", "--since", lab.path("full")):
-                least, backup = writer.number, lab.spawn("backup", lab.path(name), *since)
+                least, backup = writer.number, lab.spawn("backups", "export", lab.path(name),
+                                                         *since)
                 while backup.poll() is None:
                     began = time.monotonic()
                     writer.write(1)
@@ -90,9 +91,9 @@ def suspended(lab):
     database = start(lab)
     with database.connect() as client:
         writer = Writer(client)
-        lab.ctl("backup", lab.path("full"), "--rate", 0, code=0)
+        lab.ctl("backups", "export", lab.path("full"), "--rate", 0, code=0)
         writer.write(KEYS // 4)
-        backup = lab.spawn("backup", lab.path("next"), "--since", lab.path("full"),
+        backup = lab.spawn("backups", "export", lab.path("next"), "--since", lab.path("full"),
                            "--no-snapshot", "--rate",
                            "64KiB", stderr=subprocess.PIPE, text=True)
         until(lambda: any(pin["position"] and pin["instance"] == "backup" for pin in lab.ctl(

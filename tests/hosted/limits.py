@@ -197,18 +197,18 @@ def restore(lab):
 
     lab.up("--nodes", 1, "--wal-bytes", "1GiB")
     jobs = create("jobs")
-    lab.ctl("backup", lab.path("backup"), code=0)
+    lab.ctl("backups", "export", lab.path("backup"), code=0)
     lab.ctl("hosted", "delete", "jobs", "--yes", code=0)
     small = create("small")
     for option in "--missing", "--force":
-        lab.ctl("restore", lab.path("backup"), option, code=0)
+        lab.ctl("backups", "restore", lab.path("backup"), option, code=0)
         expect_data(jobs, small)
         listed = lab.ctl("hosted", "list", "-o", "json", code=0).json()["databases"]
         expect(sorted(d["name"] for d in listed) == ["jobs", "small"], listed)
 
     lab.ctl("hosted", "delete", "jobs", "--yes", code=0)
     lab.ctl("hosted", "set", "small", "--port", jobs.port, code=0)
-    said = lab.error("CAIRN-0482", 5, "restore", lab.path("backup"), "--missing").err
+    said = lab.error("CAIRN-0482", 5, "backups", "restore", lab.path("backup"), "--missing").err
     expect("hosted create jobs" in said, said)
     expect_data(lab.create("jobs", "--memory", BUDGET))
 

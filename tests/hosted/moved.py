@@ -119,7 +119,7 @@ def move_out(lab, program, queue, database):
         client.many([("MULTI",), ("SET", "lease", "renewed", "PX", 50), ("PERSIST", "lease"),
                      ("EXEC",)])
     lab.ctl("cluster", "verify", code=0)  # the log also has the scripts of a comparison
-    lab.ctl("backup", lab.path("backup"), code=0)
+    lab.ctl("backups", "export", lab.path("backup"), code=0)
     lab.ctl("hosted", "export", "jobs", lab.path("live"), code=0)
     lab.error("CAIRN-0431", 5, "hosted", "export", "jobs", lab.path("live"))
     lab.ctl("lab", "down", code=0)

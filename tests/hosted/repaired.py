@@ -67,7 +67,7 @@ def test(build, _):
         lab.ctl("log", "append", "unlinked", "fourth", code=0)
         said = lab.ctl("log", "tail", "unlinked", code=0).out
         expect(said == "0\tfirst\n5\tsecond\n11\tfourth\n", said)
-        lab.ctl("backup", lab.path("backup"), code=0)
+        lab.ctl("backups", "export", lab.path("backup"), code=0)
 
 
 labs.main(test)

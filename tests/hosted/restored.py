@@ -21,7 +21,7 @@ def late_catalog(lab, backup):
     """A backup that runs during transactions has the catalog after the logs."""
     records = sorted(backup_records(Path(backup).read_bytes()),
                      key=lambda record: not record[0].startswith(b".redis/log/"))
-    said = lab.error("CAIRN-0483", 5, "restore", "-", "--missing",
+    said = lab.error("CAIRN-0483", 5, "backups", "restore", "-", "--missing",
                      data=b"".join(backup_chunks(records)), text=False).err
     expect("is unusable until a restore" in str(said), said)
     expect("jobs" not in lab.ctl("hosted", "list", code=0).out, "the database is not defined")
@@ -50,12 +50,12 @@ def full_cluster(lab):
         until(lambda: jobs.report(0).snapshot_bytes > len(large), 60, "a snapshot")
         client.says("OK", "SET", "name", "saved")
         load("absent", 5000, 0)
-        lab.ctl("backup", backup, code=0)
+        lab.ctl("backups", "export", backup, code=0)
         client.says("OK", "SET", "name", "changed")
     lab.ctl("kv", "del", "--prefix", "absent", "--yes", code=0)
     until(fill, 60, "live keys fill the cluster")
     owner = jobs.report(0).pid
-    said = lab.error("CAIRN-0436", 1, "restore", backup, "--force").err
+    said = lab.error("CAIRN-0436", 1, "backups", "restore", backup, "--force").err
     expect("NO_SPACE" in said and "log 'hosted.jobs' restored" in said, said)
     until(lambda: (report := jobs.report(0)) and report.pid != owner, 60, "the host restarts")
     with jobs.connect() as client:
@@ -71,22 +71,25 @@ def test(build, _):
         with jobs.connect() as client:
             client.says("OK", "SET", "name", "jobs")
         lab.ctl("kv", "put", "plain", "1", code=0)
-        lab.ctl("backup", backup, code=0)
-        lab.ctl("restore", backup, "--force", code=0)  # its own reservation counts only once
+        lab.ctl("backups", "export", backup, code=0)
+        lab.ctl("backups", "restore", backup, "--force",
+                code=0)  # its own reservation counts only once
         lab.ctl("lab", "down", code=0)
 
         lab.up("--nodes", 1, "--wal-bytes", "64MiB")
-        said = lab.error("CAIRN-0483", 5, "restore", backup).err
+        said = lab.error("CAIRN-0483", 5, "backups", "restore", backup).err
         expect("node0" in said and "raise [" in said, said)
         expect(lab.ctl("kv", "list", code=0).out == "", "nothing was written")
         expect_no_database(lab)
-        lab.error("CAIRN-0483", 5, "restore", "-", data=Path(backup).read_bytes(), text=False)
+        lab.error("CAIRN-0483", 5, "backups", "restore", "-", data=Path(backup).read_bytes(),
+                  text=False)
         expect_no_database(lab)
         late_catalog(lab, backup)
         lab.ctl("lab", "down", code=0)
 
         lab.up("--nodes", 1)
-        expect("cannot check" not in lab.ctl("restore", backup, code=0).err, "the check has run")
+        expect("cannot check" not in lab.ctl("backups", "restore", backup, code=0).err,
+               "the check has run")
         with Database(lab, "jobs", jobs.port).connect() as client:
             client.says(b"jobs", "GET", "name")
         lab.ctl("lab", "down", code=0)

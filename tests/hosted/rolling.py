@@ -23,7 +23,7 @@ def handed_over(lab, jobs, what, stop, start):
         log = f.read()
     after = log.partition(f"host_stopped host_pid={host} ")[2]
     expect(after, f"cairnd did not stop the host for {what}")
-    if what != "member drain":
+    if what != "node drain":
         until(lambda: lab.pid("cairn-dataplane", owner) == 0, 30, "the dataplane stops")
         expect("dataplane_stopped" not in log.partition(f"host_started host_pid={host} ")[2]
                .partition(f"host_stopped host_pid={host} ")[0], "the dataplane stopped first")
@@ -68,8 +68,8 @@ def test(build, _):
             for what, stop, start in (
                 ("node stop", lambda n: lab.ctl("node", "stop", n, code=0),
                  lambda n: lab.ctl("node", "start", n, code=0)),
-                ("member drain", lambda n: lab.ctl("member", "drain", n, code=0),
-                 lambda n: lab.ctl("member", "undrain", n, code=0)),
+                ("node drain", lambda n: lab.ctl("node", "drain", n, code=0),
+                 lambda n: lab.ctl("node", "undrain", n, code=0)),
                 ("SIGTERM", lambda n: stop_daemon(lab, n),
                  lambda n: lab.ctl("lab", "start", n, code=0))):
                 workers.await_steps()

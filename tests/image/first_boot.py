@@ -342,11 +342,11 @@ def test_keys(machine):
                               stdin=subprocess.DEVNULL, timeout=300, check=False)
 
     for name, words, code, says in (
-            ("vera", ("member", "list"), 0, "node2"),
-            ("vera", ("member", "drain", "node2"), 4, "CAIRN-0905"),
-            ("vera", ("member", "drain", word), 4, "CAIRN-0905"),
-            ("eve", ("member", "list"), 6, "CAIRN-0902"),
-            ("otto", ("member", "drain", word), 3, word)):
+            ("vera", ("node", "list"), 0, "node2"),
+            ("vera", ("node", "drain", "node2"), 4, "CAIRN-0905"),
+            ("vera", ("node", "drain", word), 4, "CAIRN-0905"),
+            ("eve", ("node", "list"), 6, "CAIRN-0902"),
+            ("otto", ("node", "drain", word), 3, word)):
         done = ctl(name, *words)
         expect(done.returncode == code and says in done.stdout + done.stderr, f"{name}: {done}")
         expect(name == "otto" or played.posts == [], f"{name} changed something: {played.posts}")

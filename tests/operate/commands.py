@@ -34,7 +34,7 @@ EXEMPT = {
         "system status", "system update", "system back", "system restart",
         "system recovery-key", "system rotate-recovery-key", "nic bind"),
     "other commands of this test run it": (
-        "cluster init", "node register", "member replace", "node lock", "node configure",
+        "cluster init", "node register", "node lock", "node configure",
         "backups run", "remote", "provision", "keys new", "record-deletion"),
     "every run and every restore uses it": ("cluster create", "cluster destroy"),
     "it saturates the machine": ("bench report", "bench load", "bench run", "bench sweep"),
@@ -130,8 +130,7 @@ command("kv incr", "data", 2, "data/counter", incr_effects)
 command("kv txn", "data", 3, draw_records("put ", " "), record_effects)
 command("kv import", "data", 2, draw_records("", "\\t"), record_effects)
 command("kv expire", "data", 1, "timed --ttl 1h", lambda w, c: {("ttl",): True})
-for name in "kv persist", "kv keep":
-    command(name, "data", 0.5, "timed", lambda w, c: {("ttl",): None})
+command("kv persist", "data", 1, "timed", lambda w, c: {("ttl",): None})
 command("kv get", "data", 2, lambda w, r: r.choice(KEYS), then=check_get)
 command("lease grant", "data", 1, "1h", then=save_lease)
 command("lease renew", "data", 0.5, with_lease, lease_effects(True))

@@ -11,7 +11,7 @@ from table import Table
 
 
 def test(cairnctl, _args):
-    existing = {path for path, c in Table(cairnctl).commands.items() if "alias_of" not in c}
+    existing = set(Table(cairnctl).commands)
     exempt = {path for paths in EXEMPT.values() for path in paths}
     for paths, problem in ((existing - exempt - set(COMMANDS), "neither drawn nor exempt"),
                            (exempt & set(COMMANDS), "both drawn and exempt"),

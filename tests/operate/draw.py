@@ -83,7 +83,7 @@ class Drawer:
         arguments = command.draw(w, r) if path in w.table.commands else None
         if arguments is None:
             return None
-        options, words = w.table.options(path), [r.choice([path, *w.table.spellings(path)])]
+        options, words = w.table.options(path), [path]
         # Without a quorum, the defaults would make most of a run wait for timeouts.
         limits = {"wait": "15s", "timeout": "3s", "patience": "5s"} if w.is_writable else {
             "wait": "2s", "timeout": "500ms", "patience": "1s"}

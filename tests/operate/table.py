@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 
 @dataclass
 class Call:
-    path: str  # the current spelling, such as "node drain" for "member drain"
+    path: str  # such as "node drain"
     arguments: list = field(default_factory=list)
     options: dict = field(default_factory=dict)  # the value of a flag is True
     input: str = ""
@@ -18,9 +18,6 @@ class Table:
         dump = json.loads(subprocess.check_output([cairnctl, "--dump-commands"]))
         self.commands = {command["path"]: command for command in dump["commands"]}
         self.common_options = dump["common_options"]
-
-    def spellings(self, path):
-        return [name for name, c in self.commands.items() if c.get("alias_of", name) == path]
 
     def options(self, path):
         return {o["name"]: o for o in self.commands[path]["options"] + self.common_options}
@@ -34,7 +31,7 @@ class Table:
         if not length:
             return None
         path = " ".join(words[start:start + length])
-        call, options = Call(self.commands[path].get("alias_of", path)), self.options(path)
+        call, options = Call(path), self.options(path)
         rest = iter(words[:start] + words[start + length:])
         for word in rest:
             if word == "--":

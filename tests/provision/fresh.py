@@ -89,9 +89,9 @@ def reboot(desk, servers):
 
 def extend(desk):
     """A Debian server gets the archive if that is the only file."""
-    desk.shell("cairnctl cluster replace node2 root@node3 --install 2/*.tar.gz --yes "
+    desk.shell("cairnctl node replace node2 root@node3 --install 2/*.tar.gz --yes "
                "--device af_xdp:eth1 --address 10.77.0.4/24")
-    desk.shell("cairnctl cluster add root@node4 --install 2")
+    desk.shell("cairnctl node add root@node4 --install 2")
     for node in range(4):  # node4 has the ID of node2, which is still running
         expect(desk.shell(f"cairnctl kv get greeting --node {node}").stdout == "hello\n", node)
 

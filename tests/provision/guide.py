@@ -74,7 +74,7 @@ def check_saved_files(desk):
 
 
 def members(desk):
-    listed = desk.shell("cairnctl --host root@node0 member list -o json").stdout
+    listed = desk.shell("cairnctl --host root@node0 node list -o json").stdout
     return {m["address"]: m["state"] for m in json.loads(listed)["members"]}
 
 

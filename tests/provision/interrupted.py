@@ -149,19 +149,19 @@ def test_refusals(desk, servers):
     desk.shell(CREATE)
     refused(desk, servers, "cairnctl cluster create root@node3", 5, "cairn.key already exists")
     refused(desk, servers, "cairnctl cluster create root@node0 root@node1", 5, "is configured as")
-    refused(desk, servers, "cairnctl cluster add root@node1 --hosts root@node0", 5,
+    refused(desk, servers, "cairnctl node add root@node1 --hosts root@node0", 5,
             "is configured as node 1")
-    refused(desk, servers, "cairnctl cluster replace node7 root@node3 --hosts root@node0 -y", 3,
+    refused(desk, servers, "cairnctl node replace node7 root@node3 --hosts root@node0 -y", 3,
             "node7")
-    refused(desk, servers, "cairnctl cluster replace node1 root@node3 --hosts root@node0", 2,
+    refused(desk, servers, "cairnctl node replace node1 root@node3 --hosts root@node0", 2,
             "not confirmed")
     # An initial member that has lost its disk must not come back with empty votes.
     servers[1].shell("systemctl stop cairn && rm /var/lib/cairn/*")
     refused(desk, servers, CREATE, 5, "but has no log")
     lose(desk, servers[1], servers[1])
     refused(desk, servers, CREATE, 5, "cairnctl node replace 1 root@node1")
-    desk.shell("cairnctl cluster replace 1 root@node1 --hosts root@node0 --yes")
-    refused(desk, servers, "cairnctl cluster replace node2 root@node1 --hosts root@node0 -y", 5,
+    desk.shell("cairnctl node replace 1 root@node1 --hosts root@node0 --yes")
+    refused(desk, servers, "cairnctl node replace node2 root@node1 --hosts root@node0 -y", 5,
             "is not replacing 'node2'")
     expect(desk.shell(". ./cairn.env; cairnctl kv get kept").stdout == "yes\n", "the data is kept")
 
@@ -184,7 +184,7 @@ def test_options(desk, servers):
     until(lambda: desk.shell(f"REDISCLI_AUTH=$(cat cairn.password) {get}", code=None).stdout ==
           "hello\n", 30, "the password works")
     expect("hello" not in desk.shell(get, code=None).stdout, "Redis needs the password")
-    added = json.loads(desk.shell("cairnctl cluster add root@node3 --hosts root@node2,root@node1 "
+    added = json.loads(desk.shell("cairnctl node add root@node3 --hosts root@node2,root@node1 "
                                   "--device af_packet:eth1 -o json").stdout)["nodes"][0]
     expect(added["address"] == "10.77.0.4/24" and 'engine = "raft"' in added["config"] and
            "[redis]" in added["config"], f"{added}")
@@ -234,7 +234,7 @@ def test_power(desk, servers):
 
 
 def members(desk):
-    listed = desk.shell("cairnctl --host root@node0 member list -o json").stdout
+    listed = desk.shell("cairnctl --host root@node0 node list -o json").stdout
     return {member["address"]: member for member in json.loads(listed)["members"]}
 
 
@@ -242,7 +242,7 @@ def lose(desk, lost, new):
     """Return the command that replaces the lost machine."""
     lost.wipe()
     until(lambda: not members(desk)[lost.address]["heard"], 60, "the node is missed")
-    return (f"cairnctl cluster replace {members(desk)[lost.address]['name']} root@{new.name} "
+    return (f"cairnctl node replace {members(desk)[lost.address]['name']} root@{new.name} "
             "--hosts root@node0 --yes")
 
 
@@ -258,12 +258,13 @@ def test_replace(desk, servers):
     desk.shell(CREATE)
     desk.shell("seq 2000 | sed 's/.*/key&\\tvalue&/' | sort > records; . ./cairn.env; "
                "cairnctl kv import records --retry --patience 2m")
-    for lost, new, last in (servers[2], servers[3], "replace"), (servers[3], servers[3], "add"):
+    for lost, new, last in ((servers[2], servers[3], "--replaces"),
+                            (servers[3], servers[3], "node register")):
         committed = False
         for request in interruptions(desk, lose(desk, lost, new)):
-            if f"member {last}" in request:  # as if the command had been killed while it waited
+            if last in request:  # as if the command had been killed while it waited
                 committed = desk.shell(f"cairnctl --host {request} --no-wait")
-        expect(committed, f"the command was interrupted at member {last}")
+        expect(committed, f"the command was interrupted at {last}")
         check_replaced(desk, [*servers[:2], new])
     command = lose(desk, servers[3], servers[2])
     cut_power(desk, command, servers[2], "after formatting")
@@ -279,7 +280,7 @@ def interrupt_at(desk, command, request):
 
 
 def add(server):
-    return f"cairnctl cluster add root@{server.name} --hosts root@node0"
+    return f"cairnctl node add root@{server.name} --hosts root@node0"
 
 
 def check_copy(desk, server):
@@ -308,10 +309,10 @@ def test_outdated(desk, servers):
     """The cluster or the options change between an interrupted command and the next one."""
     desk.shell(f"cairnctl cluster create root@node0 {SMALL} --engine raft")
     desk.shell(". ./cairn.env; cairnctl kv put kept yes")
-    interrupt_at(desk, add(servers[1]), "member add")
+    interrupt_at(desk, add(servers[1]), "node register")
     desk.shell(add(servers[2]))  # takes the same ID
     refused(desk, servers[1:2], f"{add(servers[1])} --dry-run", 0, "another node has its ID")
-    interrupt_at(desk, add(servers[1]), "member add")
+    interrupt_at(desk, add(servers[1]), "node register")
     desk.shell(f"{add(servers[1])} --set node.name=late")
     expect(members(desk)[servers[1].address]["name"] == "late", "the new option is applied")
     check_copy(desk, servers[1])
@@ -320,7 +321,7 @@ def test_outdated(desk, servers):
         expect("already set up with" in done.stderr, done.stderr)
 
     replace = lose(desk, servers[2], servers[2])
-    interrupt_at(desk, replace, "member add")  # the old node has been removed
+    interrupt_at(desk, replace, "node register")  # the old node has been removed
     servers[0].shell("cairnctl keys rotate --all")
     until(lambda: servers[0].shell("cairnctl keys retire --all", code=None).returncode == 0, 60,
           "the old secrets are retired")
@@ -330,7 +331,7 @@ def test_outdated(desk, servers):
 
     # A former member keeps its logs, although it is stopped and cannot report its removal.
     servers[1].shell("systemctl stop cairn")
-    desk.shell("cairnctl --host root@node0 member remove late --yes --force")
+    desk.shell("cairnctl --host root@node0 node remove late --yes --force")
     refused(desk, servers[1:2], f"{add(servers[1])} --set node.name=later", 5, "may hold data")
 
 
@@ -352,8 +353,8 @@ def test_reused(desk, servers):
     """A new node takes the ID and name of the one that an interrupted command was to replace."""
     desk.shell(CREATE)
     replace = lose(desk, servers[2], servers[3])
-    interrupt_at(desk, replace, "member replace")
-    desk.shell("cairnctl --host root@node0 member remove node2 --yes")
+    interrupt_at(desk, replace, "--replaces")
+    desk.shell("cairnctl --host root@node0 node remove node2 --yes")
     desk.shell(add(servers[2]))
     expect(members(desk)[servers[2].address]["name"] == "node2", "the name is reused")
     for command in replace, replace.replace("replace node2", "replace 2"):
@@ -369,7 +370,7 @@ def test_unsecured(desk, servers):
     until(lambda: servers[0].shell("cairnctl kv put kept yes", code=None).returncode == 0, 120,
           "a write")
     command = f"{add(servers[1])} {TIMERS}"
-    interrupt_at(desk, command, "member add")
+    interrupt_at(desk, command, "node register")
     desk.shell(f"{command} --set node.name=second")
     config = servers[1].shell("cat /etc/cairn/node.toml").stdout
     expect(f'announce = "{servers[1].address}:6379"' in config and "\nkeys =" not in config, config)
@@ -391,9 +392,9 @@ def make_chain(desk):
     desk.shell("{ seq 3000 | sed 's/.*/key&\\tvalue&/'; for i in $(seq 170); do "
                "printf 'key-large%s\\t%0200000d\\n' $i $i; done; } | sort > records")
     desk.shell("mkdir chain && head -n 1500 records | cairnctl kv import - && "
-               "cairnctl backup chain/old --rate 0 && cairnctl kv import records && "
+               "cairnctl backups export chain/old --rate 0 && cairnctl kv import records && "
                "cairnctl log append orders first second && "
-               "cairnctl backup chain/new --since chain/old --rate 0")
+               "cairnctl backups export chain/new --since chain/old --rate 0")
     return int(desk.shell("cairnctl lock job -- printenv CAIRN_LOCK_TOKEN").stdout)
 
 
@@ -438,7 +439,7 @@ def test_restore_hosted(desk, servers):
         server.shell("ln -sf redis-check-rdb /usr/bin/redis-server")
     desk.shell(f"cairnctl cluster create root@node3 {TIMERS} --set memory.value_bytes=128MiB")
     desk.shell("cairnctl hosted create jobs --port 6390 --memory 64MiB --force && "
-               "cairnctl backup hosted.backup --rate 0")
+               "cairnctl backups export hosted.backup --rate 0")
     servers[0].write("/run/meminfo", "MemAvailable: 450000 kB\n")
     create = f"cairnctl cluster create root@node0 {TIMERS} --from-backup hosted.backup"
     refused(desk, servers[:1], f"{create} --set storage.spill=false", 5, "memory")
@@ -464,7 +465,7 @@ def test_single_xdp(desk, servers):
 def test_abandoned(desk, servers):
     """A machine is lost for good before a restore ends, and the restore starts over without it."""
     desk.shell(f"cairnctl cluster create root@node3 {SMALL} && cairnctl kv put kept yes && "
-               "cairnctl backup abandoned")
+               "cairnctl backups export abandoned")
     create = f"cairnctl cluster create {SMALL} --from-backup abandoned"
     desk.write("/root/stopper", STOPPER, "755")
     desk.shell(f"KILL_AT=' restore ' CAIRN_SSH=/root/stopper {create} root@node0 root@node1; "
@@ -499,7 +500,7 @@ def test_restore_full(desk, servers):
     desk.shell("CAIRN_KEY=cairn.key cairnctl kv export | sort | cmp - records")
     desk.shell("cairnctl kv del --prefix key900000 --yes && "
                "cairnctl kv del --prefix key200000-1 --yes")
-    desk.shell("cairnctl --host root@node0 restore sealed --missing", code=None)
+    desk.shell("cairnctl --host root@node0 backups restore sealed --missing", code=None)
     desk.shell("cairnctl kv get key900000-1 > /dev/null")
 
 

@@ -32,7 +32,7 @@ def hosts(desk):
 def test_commands(desk, servers):
     """Every kind of command works without --host, even if the first host is down."""
     desk.shell(CREATE)
-    names = {m["address"]: m["name"] for m in report(desk, "member list")["members"]}
+    names = {m["address"]: m["name"] for m in report(desk, "node list")["members"]}
     expect(names == {s.address: s.name for s in servers[:3]}, f"named after the hosts: {names}")
     ctl(desk, "client add billing --read orders/ --write orders/")
     expect(desk.shell("stat -c %a billing.key").stdout == "600\n", "the credential is private")
@@ -40,10 +40,10 @@ def test_commands(desk, servers):
     desk.shell("CAIRN_KEY=billing.key cairnctl kv put orders/1 paid")
     desk.shell("CAIRN_KEY=billing.key cairnctl kv put other no", code=4)
     expect(ctl(desk, "lock job -- cairnctl kv get orders/1").stdout == "paid\n", "a lock")
-    ctl(desk, "backup saved && test -s saved")
+    ctl(desk, "backups export saved && test -s saved")
     ctl(desk, "node restart node1")
     refused(desk, [], "cairnctl node stop", 2, "several nodes")
-    refused(desk, [], "cairnctl member remove node1", 2, f"'node1' at {servers[1].address}")
+    refused(desk, [], "cairnctl node remove node1", 2, f"'node1' at {servers[1].address}")
 
     ctl(desk, "keys rotate --all --out new && test -s new/billing.key")
     until(lambda: ctl(desk, "keys retire --all", None).returncode == 0, 60, "the retirement")
@@ -56,7 +56,7 @@ def test_commands(desk, servers):
     first.shell("systemctl stop cairn test-sshd")
     ctl(desk, "client list")
     ctl(desk, "kv put down yes")
-    ctl(desk, f"member remove {first.name} --yes")
+    ctl(desk, f"node remove {first.name} --yes")
     expect(first.name not in hosts(desk), "the context follows the membership")
     first.shell("systemctl start test-sshd")
     # A machine that has a node keeps using it, whatever its context says.
@@ -97,7 +97,7 @@ def test_colleague(desk, servers):
     expect(hosts(desk) == {f"node{n}": f"root@node{n}" for n in range(3)}, "all hosts")
     expect(all(c["direct"] for c in report(desk, "context list")["contexts"]), "data uses UDP")
     ctl(desk, "context delete second")
-    refused(desk, [], "cairnctl member list", 6, "--host")
+    refused(desk, [], "cairnctl node list", 6, "--host")
 
 
 def test_access(desk, servers):
@@ -159,7 +159,7 @@ def test_tls(desk, servers):
     refused(desk, servers, "cairnctl cluster tls server.pem", 2, "private key is missing")
     ctl(desk, "cluster tls server.pem server.key")
     await_tls(desk, "node0")
-    add = "cairnctl cluster add alice@node1"
+    add = "cairnctl node add alice@node1"
     refused(desk, servers, add, 5, "names node0 but not node1")
     renew(desk, servers)
     ctl(desk, f"config set metrics.listen={servers[0].address}:7391 redis.announce=cache.example")
@@ -183,10 +183,10 @@ def test_address(desk, servers):
     expect(name == mover.shell("hostname").stdout.strip(), f"named after its host name: {name}")
     ctl(desk, "kv put kept yes")
     ctl(desk, f"config set metrics.listen={mover.address}:7391 --node {name}")
-    refused(desk, servers, f"cairnctl cluster address node0 {servers[2].address}", 5, "already has")
+    refused(desk, servers, f"cairnctl node address node0 {servers[2].address}", 5, "already has")
     mover.shell(f"ip address del {mover.address}/24 dev eth0 && ip address add {new}/24 dev eth0")
     for _ in range(2):
-        ctl(desk, f"cluster address {name} {new}")
+        ctl(desk, f"node address {name} {new}")
     expect(hosts(desk)[name] == f"alice@{new}", "the context has the new host")
     expect(ctl(desk, "kv get kept --node 2").stdout == "yes\n", "the node serves at its address")
     expect(f"{new}:7391" in ctl(desk, "config get metrics").stdout, "the listener has moved")
@@ -198,7 +198,7 @@ def test_rename(desk, servers):
     desk.shell(f"cairnctl cluster create alice@node0 alice@node1 {SMALL}")
     servers[1].shell("systemctl stop cairn && sed -i s/node1/blue/ /etc/cairn/node.toml && "
                      "systemctl start cairn")
-    until(lambda: "blue" in servers[0].shell("cairnctl member list").stdout, 120, "the new name")
+    until(lambda: "blue" in servers[0].shell("cairnctl node list").stdout, 120, "the new name")
     ctl(desk, "context set cairn alice@node0")
     expect(hosts(desk) == {"node0": "alice@node0", "blue": "alice@node1"}, hosts(desk))
 
@@ -233,7 +233,7 @@ def test_foreign(desk, servers):
     refused(desk, servers, "cairnctl cluster destroy cairn", 2, "not the current context")
     refused(desk, servers, "cairnctl --context cairn config set cpu.idle=spin --node node1", 6,
             "alice@node1 is skipped")
-    refused(desk, servers, "cairnctl --context cairn cluster address node1 10.77.0.9 alice@node1",
+    refused(desk, servers, "cairnctl --context cairn node address node1 10.77.0.9 alice@node1",
             5, "belongs to another cluster; nothing")
 
 
@@ -243,7 +243,7 @@ def test_firewall(desk, servers):
     text = f"UDP from {servers[0].address} to port 7402 of alice@node1"
     refused(desk, servers, CREATE, 5, text)
     desk.shell(f"cairnctl cluster create alice@node0 {SMALL}")
-    refused(desk, servers, "cairnctl cluster add alice@node1", 5, text)
+    refused(desk, servers, "cairnctl node add alice@node1", 5, text)
     servers[0].shell(block.format("del", servers[1].address))
 
 
@@ -251,7 +251,7 @@ def test_capacity(desk, servers):
     """A machine that the data would not fit is refused before it is changed."""
     desk.shell(f"cairnctl cluster create alice@node0 {SMALL}")
     desk.shell("seq 2000 | sed 's/$/\\tv/' | cairnctl kv import - --format tsv")
-    add = "cairnctl cluster add alice@node1 --set memory.keys_max="
+    add = "cairnctl node add alice@node1 --set memory.keys_max="
     refused(desk, servers, add + "2000", 5, "CAIRN-0205")
     desk.shell(add + "4000")
     until(lambda: report(desk, "status")["capacity"]["limited_by"] == [1], 60, "node1 is the limit")
@@ -281,13 +281,13 @@ def test_schedule(desk, servers):
     ctl(desk, "redis acl setuser default nopass")
     ctl(desk, "backups schedule /srv/backups")
     servers[1].shell("mv $(command -v age) age")
-    refused(desk, servers, "cairnctl cluster add alice@node1", 5, "install age and rclone")
+    refused(desk, servers, "cairnctl node add alice@node1", 5, "install age and rclone")
     servers[1].shell("mv age /usr/local/bin")
-    ctl(desk, "cluster add alice@node1")
+    ctl(desk, "node add alice@node1")
     servers[1].shell("rm /etc/cairn/backups.json")
     until(lambda: "backup destination differs" in ctl(desk, "health", None).stderr, 60, "a notice")
 
-    schedule = "/etc/cairn/backups.json"  # as an interrupted cluster add leaves it
+    schedule = "/etc/cairn/backups.json"  # as an interrupted node add leaves it
     servers[2].write(schedule, servers[0].do("cat", schedule))
     ctl(desk, "backups take sealed")
     ctl(desk, "cluster create alice@node2 --from-backup sealed")

@@ -66,7 +66,7 @@ echo done
 
 
 def incarnations(desk):
-    listed = json.loads(desk.shell("cairnctl member list -o json").stdout)["members"]
+    listed = json.loads(desk.shell("cairnctl node list -o json").stdout)["members"]
     return [int(member["incarnation"]) for member in listed]
 
 
@@ -128,8 +128,8 @@ def test_failure(desk, servers):
     desk.shell(f"{good} --node {broken.name} --downgrade")
     drained = next(server for server in servers if server is not broken)
     desk.shell("cairnctl health --wait 60s", code=None)
-    desk.shell(f"cairnctl member drain {drained.name} && {good} --force --yes && "
-               f"cairnctl member undrain {drained.name}")
+    desk.shell(f"cairnctl node drain {drained.name} && {good} --force --yes && "
+               f"cairnctl node undrain {drained.name}")
     expect(upgraded(servers, 3) == servers, "all machines have the release")
 
 

@@ -55,7 +55,8 @@ def hosts_from_one(desk):
 
 def check_secrets(desk, server):
     secrets = f"-e {PASSWORD} -e 'PRIVATE KEY'"
-    desk.shell("mkdir public && cd public && cairnctl support report && cairnctl backup plain && "
+    desk.shell("mkdir public && cd public && cairnctl support report && "
+               "cairnctl backups export plain && "
                "cairnctl kv export > keys && cairnctl keys export > key-file && "
                "cairnctl context export > context")
     desk.shell(f"zgrep -a {secrets} public/*", code=1)

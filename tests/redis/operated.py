@@ -113,9 +113,9 @@ def polled_port(lab):
     lab.up_patient("--links", "veth", "--wal-bytes", "32MiB")
     with Client(lab.redis(0)) as c:
         c.says(1, "incr", "n")
-        lab.ctl("member", "drain", 0, "--yes", code=0)
+        lab.ctl("node", "drain", 0, "--yes", code=0)
         c.says(2, "incr", "n")
-        lab.ctl("member", "undrain", 0, code=0)
+        lab.ctl("node", "undrain", 0, code=0)
         subprocess.run(["ip", "-n", lab.description()["netns"][0], "address", "add",
                         "10.77.0.101/24", "dev", "eth0"], check=True)
         lab.ctl("node", "stop", *lab.socket(0), code=0)

@@ -22,7 +22,7 @@ from pathlib import Path
 sys.path.insert(1, str(Path(__file__).resolve().parents[1]))  # tests/
 from harness.upgrade import release
 
-CLASSES = {"wording", "internal detail", "corrected wrong result"}
+CLASSES = {"wording", "internal detail", "corrected wrong result", "removed with an upgrade step"}
 DIFFERENCES = Path(__file__).with_name("differences.toml")
 
 

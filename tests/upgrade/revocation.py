@@ -152,13 +152,13 @@ def second_administrator(lab):
 
 
 def restore(lab):
-    lab.ctl("backup", lab.path("backup"), code=0)
+    lab.ctl("backups", "export", lab.path("backup"), code=0)
     lab.ctl("lab", "kill", "all", code=0)
     shutil.copy(lab.path("stale"), lab.file(2))
     for node in lab.live:
         lab.format(node, "--for-backup", lab.path("backup"))
     lab.ctl("lab", "start", code=0)
-    lab.ctl("restore", lab.path("backup"), code=0)
+    lab.ctl("backups", "restore", lab.path("backup"), code=0)
     lab.remove(1, "restored")
     lab.verify("a restore with a stale file on one node")
     lab.discard_file(2)
@@ -181,7 +181,7 @@ def unsafe_recovery(lab):
     for node in 0, 2:
         lab.format(node, "--join")
         lab.ctl("lab", "start", node, code=0)
-        lab.ctl("member", "add", f"node{node}", "--address", f"10.77.0.{node + 1}", "--id", node,
+        lab.ctl("node", "register", f"node{node}", "--address", f"10.77.0.{node + 1}", "--id", node,
                 code=0)
         lab.discard_file(node)
     lab.verify("an unsafe recovery")

@@ -52,13 +52,13 @@ class Cluster(Lab):
             expect(set(client.statuses) == {0}, f"{step}: statuses {client.statuses}")
 
     def restart(self, node):
-        self.ctl("member", "drain", node, code=0)
+        self.ctl("node", "drain", node, code=0)
         pid = self.pid("cairnd", node)
         expect(pid in self.processes(), f"node {node} is running")
         os.kill(pid, signal.SIGTERM)
         until(lambda: pid not in self.processes(), 20, f"node {node} has stopped")
         self.ctl("lab", "start", node, code=0)
-        self.ctl("member", "undrain", node, code=0)
+        self.ctl("node", "undrain", node, code=0)
         self.settle(f"the restart of node {node}")
 
     def change(self, *command):

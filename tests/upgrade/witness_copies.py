@@ -44,8 +44,8 @@ def test(build, args):
         upgrade(lab, 0)
         for leader in 0, 1:
             lab.ctl("leader", "transfer", leader, code=0)
-            lab.ctl("member", "drain", 1 - leader, "--yes", code=0)
-            lab.ctl("member", "undrain", 1 - leader, code=0)
+            lab.ctl("node", "drain", 1 - leader, "--yes", code=0)
+            lab.ctl("node", "undrain", 1 - leader, code=0)
             lab.serving()
             expect_one_copy(lab)
 
@@ -59,7 +59,7 @@ def test(build, args):
         lab.ctl("lab", "add", code=0)
         until(lambda: cluster(lab)["copies_min"] == 2, 30, "the value follows the size")
         lab.serving()
-        lab.ctl("member", "remove", 3, "--yes", code=0)
+        lab.ctl("node", "remove", 3, "--yes", code=0)
         expect(cluster(lab)["copies_min"] == 2, "the former default does not come back")
         expect(FEW_COPIES not in lab.ctl("health", *lab.socket(0)).err, "the notice is gone")
 

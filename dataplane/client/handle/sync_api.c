@@ -128,11 +128,6 @@ enum cairn_status cairn_persist(struct cairn *c, struct cairn_bytes key,
 	return cairn_edit(c, &op, result);
 }
 
-enum cairn_status cairn_keep(struct cairn *c, struct cairn_bytes key, struct cairn_result *result)
-{
-	return cairn_persist(c, key, result);
-}
-
 enum cairn_status cairn_del_value(struct cairn *c, struct cairn_bytes key,
 				  struct cairn_bytes compare, struct cairn_result *result)
 {

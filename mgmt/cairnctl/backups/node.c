@@ -95,7 +95,7 @@ int backups_open_host(struct fleet_host *host, const struct backup_run_options *
 	static const char *argv[SSH_ARGV_MAX];
 
 	ssh_command(step_program("cairnctl"), host->name,
-		    (const char *[]) { "backup", "-", "--rate",
+		    (const char *[]) { "backups", "export", "-", "--rate",
 				       pool_text("%" PRIu64, ask_number(run->schedule, "rate")),
 				       run->is_continuous ? "--numbered" : NULL, NULL },
 		    argv);

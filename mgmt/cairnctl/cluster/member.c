@@ -259,11 +259,6 @@ int member_add(const struct ctl_call *call)
 	return rc ? rc : change_report(call, "added", started);
 }
 
-int member_replace(const struct ctl_call *call)
-{
-	return replace(call, call->argument[0], call->argument[1]);
-}
-
 /* refuse_address: it is heard, so that is where it is. */
 static int refuse_address(const json_t *member, const char *address)
 {

@@ -15,7 +15,6 @@ int member_promote(const struct ctl_call *call);
 int member_drain(const struct ctl_call *call);
 int member_undrain(const struct ctl_call *call);
 int member_remove(const struct ctl_call *call);
-int member_replace(const struct ctl_call *call);
 int member_address(const struct ctl_call *call);
 
 #endif

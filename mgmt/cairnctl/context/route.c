@@ -13,7 +13,6 @@
 #include "mgmt/cli/access_error.h"
 #include "mgmt/cli/ask.h"
 #include "mgmt/cli/backup_argument.h"
-#include "mgmt/cli/catalog.h"
 #include "mgmt/cli/chosen.h"
 #include "mgmt/cli/hosts.h"
 #include "mgmt/cli/members.h"
@@ -26,7 +25,14 @@
 
 static bool is_about_members(const struct ctl_call *call)
 {
-	return strncmp(catalog_old_path(call->command->path), "member ", 7) == 0;
+	static const char *const paths[] = { "node drain",   "node list",     "node locate",
+					     "node promote", "node register", "node remove",
+					     "node undrain" };
+
+	for (size_t i = 0; i < ARRAY_LEN(paths); i++)
+		if (args_is_command(call, paths[i]))
+			return true;
+	return false;
 }
 
 /* ---- choosing a host ------------------------------------------------------------------------- */

@@ -566,8 +566,7 @@ static int remove_old(struct extend *e)
 	const char *old = pool_text("%" PRIu64, e->old_node);
 
 	e->old_node = NODES_MAX;
-	return change(e,
-		      (const char *[]) { "member", "remove", old, "--yes", wait_option(e), NULL });
+	return change(e, (const char *[]) { "node", "remove", old, "--yes", wait_option(e), NULL });
 }
 
 static int add_member(struct extend *e)
@@ -579,12 +578,12 @@ static int add_member(struct extend *e)
 	if (rc)
 		return rc;
 	if (e->old_node == NODES_MAX)
-		return change(e, (const char *[]) { "member", "add", plan_node_name(&e->host), id,
-						    address, wait_option(e),
+		return change(e, (const char *[]) { "node", "register", plan_node_name(&e->host),
+						    id, address, wait_option(e),
 						    e->host.witness ? "--witness" : NULL, NULL });
-	return change(e, (const char *[]) { "member", "replace", pool_text("%" PRIu64, e->old_node),
-					    plan_node_name(&e->host), id, address, wait_option(e),
-					    "--yes", NULL });
+	return change(e, (const char *[]) { "node", "register", plan_node_name(&e->host),
+					    pool_text("--replaces=%" PRIu64, e->old_node), id,
+					    address, wait_option(e), "--yes", NULL });
 }
 
 /* Only the new node's own status shows that it, and no other machine, serves under its ID. */

@@ -361,7 +361,7 @@ static int send_backup(struct from_backup *b, const struct fleet_host *host)
 
 	output_note("%s: restoring the backup", fleet_name(host));
 	ssh_command(step_program("cairnctl"), host->name,
-		    (const char *[]) { "restore", "-", "--missing", spool, NULL }, argv);
+		    (const char *[]) { "backups", "restore", "-", "--missing", spool, NULL }, argv);
 	signal(SIGPIPE, SIG_IGN);
 	must(pipe2(ends, O_CLOEXEC) == 0);
 	pid_t pid = process_start(

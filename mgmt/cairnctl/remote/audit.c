@@ -6,7 +6,6 @@
 
 #include "mgmt/cairnctl/remote/remote_scope.h"
 #include "mgmt/cli/ask.h"
-#include "mgmt/cli/catalog.h"
 #include "mgmt/cli/http_client.h"
 #include "mgmt/import/redis/redis_url.h"
 #include "mgmt/os/waiter.h"
@@ -60,7 +59,7 @@ static void describe(const struct ctl_call *call, char out[AUDIT_TEXT_BYTES])
 	bool rest_hidden = false;
 
 	out[0] = '\0';
-	add(out, "", catalog_old_path(call->command->path)); /* programs parse these events */
+	add(out, "", call->command->path);
 	for (unsigned i = 0; i < call->argument_count; i++) {
 		rest_hidden |= strcmp(name, "[VALUE...]") == 0 || strncmp(name, "RECORD", 6) == 0 ||
 			       may_hold_password(call, i);

@@ -20,7 +20,6 @@
 #include "mgmt/cairnctl/remote/remote_scope.h"
 #include "mgmt/cli/access_error.h"
 #include "mgmt/cli/backup_argument.h"
-#include "mgmt/cli/catalog.h"
 #include "mgmt/cli/chosen.h"
 #include "mgmt/cli/pool.h"
 #include "mgmt/cli/user.h"
@@ -595,14 +594,11 @@ static bool add_word(struct words *w, const char *a, const char *b, const char *
 	return true;
 }
 
-/*
- * Rebuild the command line without --host, --context and the credentials in a URL, in the spelling
- * that every release understands.
- */
+/* Rebuilds the command line without --host, --context and the credentials in a URL. */
 static bool spell(const struct remote *r, struct words *w)
 {
 	const struct ctl_call *call = r->call;
-	bool fits = add_word(w, catalog_old_path(call->command->path), "", "");
+	bool fits = add_word(w, call->command->path, "", "");
 	char *space = memchr(w->text, ' ', w->bytes);
 
 	if (space)

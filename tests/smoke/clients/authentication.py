@@ -33,7 +33,7 @@ def credentials(lab):
         lab.ctl("kv", "watch", *watch, "--count", 1, code=code, **shop)
     for command in ["get", "private"], ["put", "private", "y"], ["list"], ["count", "sho"]:
         lab.ctl("kv", *command, *endpoints, code=4, **shop)
-    for command in ["kv", "list"], ["kv", "count"], ["kv", "export"], ["backup", "-"]:
+    for command in ["kv", "list"], ["kv", "count"], ["kv", "export"], ["backups", "export", "-"]:
         err = lab.ctl(*command, *endpoints, code=4, **shop).err
         expect("CAIRN_KEY" in err and "health" not in err, f"the fix for {command}: {err}")
     lab.ctl("client", "grant", "shop", "--read", "priv", code=0)
@@ -209,7 +209,8 @@ def no_secret_leaks(lab):
     text = lab.ctl("support", "-").out + lab.ctl("keys", "status", code=0).out
     text += "".join(log.read_text() for log in Path(lab.dir).glob("node*/cairnd.log"))
     expect("reason=denied" in text and "reason=unknown_key" in text, "rejections are logged")
-    text += lab.ctl("backup", "-", text=False, code=0).out.decode("latin-1") + str(lab.nodes())
+    text += lab.ctl("backups", "export", "-", text=False,
+                    code=0).out.decode("latin-1") + str(lab.nodes())
     expect(len(secrets) == 2 and not any(s in text for s in secrets), "no secret is shown")
 
 
@@ -220,7 +221,7 @@ def removed_node(lab):
     lab.ctl("client", "remove", "gone", code=0)
     lab.ctl("lab", "kill", 2, code=0)
     lab.ctl("kv", "get", "gone/k", code=4, **gone)
-    err = lab.ctl("member", "remove", 2, "--yes", code=0).err
+    err = lab.ctl("node", "remove", 2, "--yes", code=0).err
     expect("keys rotate --all" in err, f"a rotation is offered: {err}")
 
 

@@ -24,7 +24,7 @@ VERSIONS_SINCE = 1 << 40
 
 
 def backup(lab, name, *args, code=0):
-    return lab.ctl("backup", lab.path(name), *args, code=code)
+    return lab.ctl("backups", "export", lab.path(name), *args, code=code)
 
 
 def export(lab):
@@ -49,7 +49,7 @@ def under_load(lab):
     with open(acked) as f:
         # Read the growing file in one call, or the rest of a partial line would look like a line.
         before = [line.rpartition("\t")[0] for line in f.read().split("\n")[:-1]]
-    child = lab.spawn("backup", lab.path("full"), "--rate", "2MiB")
+    child = lab.spawn("backups", "export", lab.path("full"), "--rate", "2MiB")
     until(lambda: os.path.exists(lab.path("full.partial")) or child.poll() is not None, 30,
           "the backup starts")
     lab.ctl("lab", "kill", 1, code=0)
@@ -70,7 +70,7 @@ def changes(lab):
     lab.ctl("kv", "put", "key0", "back", code=0)
     err = backup(lab, "third", "--since", lab.path("second")).err
     expect(f"2 keys copied, {RECORDS - 5} unchanged, 0 deleted" in err, f"third: {err}")
-    lab.error("CAIRN-0431", 5, "backup", lab.path("full"))
+    lab.error("CAIRN-0431", 5, "backups", "export", lab.path("full"))
     os.mkdir(lab.path("alone"))
     os.link(lab.path("third"), lab.path("alone", "third"))
     err = backup(lab, "fourth", "--since", lab.path("alone", "third")).err
@@ -86,7 +86,8 @@ def util(lab, *args):
 
 def invalid_backups(lab):
     """An interrupted backup leaves no file, and an incomplete one restores nothing."""
-    child = lab.spawn("backup", lab.path("part"), "--rate", "100KiB", stderr=subprocess.DEVNULL)
+    child = lab.spawn("backups", "export", lab.path("part"), "--rate", "100KiB",
+                      stderr=subprocess.DEVNULL)
     until(lambda: os.path.exists(lab.path("part.partial")), 30, "the backup starts")
     child.send_signal(signal.SIGINT)
     expect(child.wait(30) == 1, f"an interrupted backup exited with {child.returncode}")
@@ -99,12 +100,12 @@ def invalid_backups(lab):
             f.write(data)
         code, text = util(lab, "verify", lab.path(name))
         expect(code == 1 and word in text, f"{name}: {code} {text}")
-        lab.error("CAIRN-0433", 1, "restore", "--force", lab.path(name))
+        lab.error("CAIRN-0433", 1, "backups", "restore", "--force", lab.path(name))
     os.mkdir(lab.path("series"))
     os.link(lab.path("full"), lab.path("series", "full"))
     with open(lab.path("second"), "rb") as f, open(lab.path("series", "second"), "wb") as cut:
         cut.write(f.read()[:-1])
-    said = lab.error("CAIRN-0681", 1, "restore", "--force", lab.path("series")).err
+    said = lab.error("CAIRN-0681", 1, "backups", "restore", "--force", lab.path("series")).err
     expect("series/full" in said, f"the error names the intact backup: {said}")
     code, text = util(lab, "join", lab.path("joined"), lab.path("series"))
     expect(code == 1 and "series/full" in text, f"join has ignored the newest backup: {text}")
@@ -116,17 +117,17 @@ def restored(lab, before):
     wanted = export(lab)
     third = lab.path("third")
     recreate(lab)
-    lab.error("CAIRN-0435", 2, "restore", lab.path("alone", "third"))
-    err = lab.ctl("restore", lab.path("full"), code=0).err
+    lab.error("CAIRN-0435", 2, "backups", "restore", lab.path("alone", "third"))
+    err = lab.ctl("backups", "restore", lab.path("full"), code=0).err
     expect("warning: this cluster may reuse versions" in err, f"versions: {err}")
     expect(set(before) <= set(export(lab)), "the backup lacks a previously acknowledged write")
-    lab.error("CAIRN-0434", 5, "restore", lab.path("full"))
+    lab.error("CAIRN-0434", 5, "backups", "restore", lab.path("full"))
     err = backup(lab, "foreign", "--since", lab.path("full")).err
     expect("taking a full backup" in err and " 0 unchanged" in err, f"another cluster: {err}")
     code, text = util(lab, "verify", "--restore", lab.path("full"), lab.path("foreign"))
     expect(code == 0, f"verify must accept the new cluster's backup as the newer one: {text}")
     recreate(lab, "--for-backup", third)
-    err = lab.ctl("restore", third, code=0).err
+    err = lab.ctl("backups", "restore", third, code=0).err
     expect("warning" not in err, f"unexpected warning with --for-backup: {err}")
     expect(export(lab) == wanted, "the export differs after the restore")
     for key in ("key9", "never-there"):
@@ -139,14 +140,14 @@ def over_ssh(lab):
     """Over SSH, a backup goes through standard output, and a single file can be restored."""
     wanted = export(lab)
     with open(lab.path("far"), "wb") as f:
-        f.write(lab.there("backup", "-", text=False, code=0).out)
+        f.write(lab.there("backups", "export", "-", text=False, code=0).out)
     expect(util(lab, "verify", lab.path("far"))[0] == 0, "the remote backup is invalid")
-    lab.error("CAIRN-0904", 2, "--host", "there", "backup", lab.path("x"))
+    lab.error("CAIRN-0904", 2, "--host", "there", "backups", "export", lab.path("x"))
     recreate(lab)
-    expect("warning" in lab.there("restore", lab.path("far"), code=0).err,
+    expect("warning" in lab.there("backups", "restore", lab.path("far"), code=0).err,
            "no warning about reused versions")
     recreate(lab, "--for-backup", lab.path("far"))
-    lab.there("restore", lab.path("far"), code=0)
+    lab.there("backups", "restore", lab.path("far"), code=0)
     expect(export(lab) == wanted, "the export differs after the remote restore")
 
 
@@ -167,14 +168,14 @@ def lost_again(lab, name):
     """The disks are lost again during a restore, which continues in the next cluster. That cluster
     is incomplete, so it stays closed to clients."""
     recreate(lab, "--for-backup", lab.path(name))
-    child = lab.spawn("restore", lab.path(name), stderr=subprocess.PIPE, text=True)
+    child = lab.spawn("backups", "restore", lab.path(name), stderr=subprocess.PIPE, text=True)
     until(lambda: max(int(n["store"]["keys"]) for n in lab.nodes()) > 1000, 30,
           "the restore starts")
     format_all(lab, "--for-backup", lab.path(name))
     err = child.communicate(timeout=100)[1]
     expect(child.returncode == 1 and "has lost keys" in err, f"{child.returncode}: {err}")
     expect(lab.word() == "RECOVERING", f"a partly restored cluster must stay closed: {lab.word()}")
-    lab.ctl("restore", lab.path(name), "--missing", code=0)
+    lab.ctl("backups", "restore", lab.path(name), "--missing", code=0)
     text = util(lab, "inspect", lab.path(name))[1]
     expect(f"values       {len(export(lab))}," in text, f"keys of the backup are missing: {text}")
 
@@ -186,11 +187,11 @@ def same_id(lab):
     lab.ctl("kv", "put", "key", "2", code=0)
     backup(lab, "same")
     lab.ctl("kv", "del", "key", code=0)
-    err = lab.ctl("restore", lab.path("same"), code=0).err
+    err = lab.ctl("backups", "restore", lab.path("same"), code=0).err
     expect("warning" not in err, f"unexpected warning for the same cluster: {err}")
     format_all(lab)
     lab.serving()
-    err = lab.ctl("restore", lab.path("same"), code=0).err
+    err = lab.ctl("backups", "restore", lab.path("same"), code=0).err
     expect("warning: this cluster may reuse versions" in err, f"recreated cluster: {err}")
 
 
@@ -203,7 +204,7 @@ def two_clusters(lab):
             "--dir", lab.path("other"), code=0)
     endpoints = ",".join("gw:" + e for e in lab.description()["gateway"])
     try:
-        err = lab.ctl("restore", lab.path("far"), "-e", endpoints, env=other, code=6).err
+        err = lab.ctl("backups", "restore", lab.path("far"), "-e", endpoints, env=other, code=6).err
         expect("still closed to clients" in err, f"restore must report the closed cluster: {err}")
         local_id = lab.ctl("status", "-o", "json", env=other).json()["cluster"]["id"]
         expect(f"another cluster, {local_id}" in err, f"restore must name the local cluster: {err}")
@@ -222,7 +223,7 @@ def other_engine(lab):
     lab.ctl("lab", "down", code=0)
     lab.ctl("lab", "up", "--engine", "raft" if ENGINE == "hermes" else "hermes", "--for-backup",
             lab.path("either"), code=0)
-    lab.ctl("restore", lab.path("either"), code=0)
+    lab.ctl("backups", "restore", lab.path("either"), code=0)
     expect(wanted and export(lab) == wanted, "the export differs with the other engine")
     lab.histories.clear()  # they would be judged by the rules of the first engine
 
@@ -241,7 +242,7 @@ def latency(lab, mib):
     while len(ratios) < PAIRS or (len(ratios) < PAIRS_MAX and median(ratios) > RATIO_MAX):
         name = lab.path(f"b{len(ratios)}")
         baseline = run("--rate", half)[2]
-        child = lab.spawn("backup", name)
+        child = lab.spawn("backups", "export", name)
         until(lambda name=name: os.path.exists(name + ".partial"), 60, "the backup starts")
         ratios.append(run("--rate", half)[2] / baseline)
         expect(child.poll() is None, "the backup ended before the measurement did")

@@ -52,7 +52,7 @@ def commands(lab):
     lab.ctl("kv", "incr", "timed", "--ttl", "1ms", code=0)
     expect(lab.ctl("kv", "incr", "timed", code=0).out == "3\n", "the first deadline stays")
     has_an_hour(lab, "timed")
-    lab.ctl("kv", "keep", "timed", code=0)
+    lab.ctl("kv", "persist", "timed", code=0)
     expect(lab.ctl("kv", "ttl", "timed", code=0).out == "none\n", "keep clears it")
     lab.ctl("kv", "expire", "timed", "--ttl", "1h", "--value-is", "2", code=5)
     lab.ctl("kv", "expire", "timed", "--ttl", "1h", "--value-is", "3", code=0)
@@ -105,7 +105,7 @@ def backup(lab):
     path, util = lab.path("backup"), [os.path.join(lab.bin, "cairnutil"), "get"]
     lab.ctl("kv", "put", "timed-never", "x", code=0)
     lab.ctl("kv", "put", "timed", "brief", "--ttl", "3s", code=0)
-    lab.ctl("backup", path, code=0)
+    lab.ctl("backups", "export", path, code=0)
     brief = subprocess.run([*util, "timed", path], capture_output=True, text=True, check=False)
     expect((brief.returncode, brief.stdout) in ((0, "brief"), (3, "")), f"cairnutil get: {brief}")
     expect(subprocess.check_output([*util, "\tescaped\ttimed\\x2dhour", path], text=True) == LARGE,
@@ -115,11 +115,11 @@ def backup(lab):
     await_gone(lab, "timed")
     lab.ctl("lab", "down", code=0)
     lab.up()
-    said = lab.ctl("restore", path, code=0).err
+    said = lab.ctl("backups", "restore", path, code=0).err
     expect(brief.returncode == 3 or "1 keys have expired" in said, f"it is counted: {said}")
     lab.ctl("kv", "get", "timed", code=3)
     has_an_hour(lab, "timed-hour")
-    lab.ctl("restore", path, "--force", code=0)
+    lab.ctl("backups", "restore", path, "--force", code=0)
     lab.ctl("kv", "get", "timed", code=3)
     has_an_hour(lab, "timed-hour")
     expect(left_ms(lab, "timed-never") is None, "no deadline is made up")

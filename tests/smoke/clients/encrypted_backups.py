@@ -48,15 +48,15 @@ def encryption(lab):
     output(lab, f"{lab.bin}/cairnutil", "verify", backup)
 
     other, damaged = Path(lab.path("other.txt")), Path(lab.path("damaged"))
-    restore = "restore", backup, "--missing"
+    restore = "backups", "restore", backup, "--missing"
     lab.error("CAIRN-0941", 1, *restore, env={"CAIRN_BACKUP_KEY": str(other)})
     other.write_bytes(output(lab, "age-keygen"))
     lab.error("CAIRN-0941", 1, *restore, env={"CAIRN_BACKUP_KEY": str(other)})
-    lab.error("CAIRN-0433", 3, "restore", "monday-02:00")
+    lab.error("CAIRN-0433", 3, "backups", "restore", "monday-02:00")
     lab.ctl("kv", "del", "key0001", code=0)
     for data in sealed[:-1], sealed[:-20] + bytes([sealed[-20] ^ 1]) + sealed[-19:]:
         damaged.write_bytes(data)
-        lab.error("CAIRN-0941", 1, "restore", damaged, "--missing")
+        lab.error("CAIRN-0941", 1, "backups", "restore", damaged, "--missing")
     lab.ctl("kv", "get", "key0001", code=3)
     other.write_bytes(b"\xef\xbb\xbf" + key.read_bytes().replace(b"\n", b" \r\n"))
     lab.ctl(*restore, env={"CAIRN_BACKUP_KEY": str(other)}, code=0)
@@ -228,7 +228,7 @@ def sized_lab(lab):
     expect(len(os.listdir(lab.path("manual"))) == 1, "--keep has deleted the first backup")
     lab.ctl("lab", "down", code=0)
     lab.up("--nodes", 1, "--for-backup", lab.path("manual"))
-    lab.ctl("restore", lab.path("manual"), code=0)
+    lab.ctl("backups", "restore", lab.path("manual"), code=0)
     expect(sorted(lab.ctl("kv", "export", "key", code=0).out.splitlines()) == RECORDS.splitlines(),
            "the data is back")
     until(lambda: lab.ctl("hosted", "status", "jobs").code == 0, 60, "the database serves")

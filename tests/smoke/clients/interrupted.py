@@ -103,7 +103,8 @@ class Command:
         subprocess.run(["mount", "-t", "tmpfs", "-o", f"size={random.randint(1, size - 4096)}",
                         "none", folder], check=True)
         try:
-            done = self.lab.ctl("backup", os.path.join(folder, os.path.basename(path)), "--rate", 0)
+            done = self.lab.ctl("backups", "export", os.path.join(folder, os.path.basename(path)),
+                                "--rate", 0)
             expect(done.code != 0 and "No space left" in done.err, f"the disk is full: {done}")
             expect(not os.listdir(folder), f"and nothing stays there: {os.listdir(folder)}")
         finally:
@@ -155,15 +156,15 @@ def imports(lab, rounds, records):
 
 
 def backups(lab, rounds, records):
-    command = Command(lab, "backup", lab.path("alone"), "--rate", 0)
+    command = Command(lab, "backups", "export", lab.path("alone"), "--rate", 0)
     for i, how in enumerate(command.rounds(rounds)):
         path = lab.path(f"backup{i}")
         if how == "full":
             command.on_full_disk(path, os.path.getsize(lab.path("alone")))
         else:
-            command.disturb(how, "backup", path, "--rate", 0)
+            command.disturb(how, "backups", "export", path, "--rate", 0)
         if not os.path.exists(path):
-            lab.ctl("backup", path, "--rate", 0, code=0, timeout=PATIENCE)
+            lab.ctl("backups", "export", path, "--rate", 0, code=0, timeout=PATIENCE)
         expect(not os.path.exists(path + ".partial"), "and leaves nothing in the end")
         done = subprocess.run([os.path.join(lab.bin, "cairnutil"), "verify", "--restore", "-o",
                                "json", path], capture_output=True, check=True, timeout=100)
@@ -174,16 +175,16 @@ def backups(lab, rounds, records):
 def restores(lab, rounds, wanted):
     """Of each of those backups, into a new cluster. One made for it lets no other keys in."""
     anew(lab, len(wanted), "--for-backup", lab.path("alone"))
-    command = Command(lab, "restore", lab.path("alone"))
+    command = Command(lab, "backups", "restore", lab.path("alone"))
     for i, how in enumerate(command.rounds(rounds)):
         path, unknown = lab.path(f"backup{i % rounds}"), set()
         if how == "full":
             anew(lab, len(wanted))
-            unknown = command.in_full_logs(len(wanted), "restore", "--missing", path)
+            unknown = command.in_full_logs(len(wanted), "backups", "restore", "--missing", path)
         else:
             anew(lab, len(wanted), "--for-backup", path)
-            command.disturb(how, "restore", path)
-        lab.ctl("restore", "--missing", path, code=0, timeout=PATIENCE)
+            command.disturb(how, "backups", "restore", path)
+        lab.ctl("backups", "restore", "--missing", path, code=0, timeout=PATIENCE)
         has_only(lab, wanted, unknown)
     note(f"restores: {dict(command.ends)}")
 

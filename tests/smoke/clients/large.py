@@ -64,10 +64,10 @@ def all_die(lab, wanted):
 
 
 def backup(lab, wanted):
-    lab.ctl("backup", lab.path("backup"), code=0)
+    lab.ctl("backups", "export", lab.path("backup"), code=0)
     lab.ctl("lab", "down", code=0)
     lab.up("--wal-bytes", "256MiB")
-    lab.ctl("restore", lab.path("backup"), code=0)
+    lab.ctl("backups", "restore", lab.path("backup"), code=0)
     same_everywhere(lab, wanted)
     lab.histories.clear()  # of these reads: what restore writes is in none
 

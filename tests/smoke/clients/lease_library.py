@@ -68,12 +68,12 @@ def restore(lab):
     backup = lab.path("backup")
     lab.up("--shards", 4)
     token = int(run(lab, "before_backup"))
-    lab.ctl("backup", backup, code=0)
+    lab.ctl("backups", "export", backup, code=0)
     for piped in False, True:
         lab.ctl("lab", "down", code=0)
         lab.up("--for-backup", backup)
         with open(backup, "rb") as source:
-            lab.ctl("restore", "-" if piped else backup, code=0, text=False,
+            lab.ctl("backups", "restore", "-" if piped else backup, code=0, text=False,
                     data=source.read() if piped else None)
         expect(int(run(lab, "after_restore")) > token, "tokens increase across a restore")
 

@@ -366,16 +366,16 @@ def backup(lab):
     lab.out("kv", "txn", "-", data=f"put a 1 lease {kept}\nput b 1 lease {kept}\nput plain 1")
     lab.out("kv", "put", "c", 1, "--lease", abandoned)
     holder = lab.started("lock", "job", "--ttl", "3s")
-    lab.out("backup", lab.path("full"))
+    lab.out("backups", "export", lab.path("full"))
     lab.out("kv", "put", "later", 1, "--lease", kept)
-    lab.out("backup", lab.path("incremental"), "--since", lab.path("full"))
+    lab.out("backups", "export", lab.path("incremental"), "--since", lab.path("full"))
     holder.terminate()
     for _ in range(3):
         token = int(lab.out("lock", "job", "--", "printenv", "CAIRN_LOCK_TOKEN"))
     keeper.kill()
     lab.ctl("lab", "down", code=0)
     lab.start("--for-backup", lab.path("incremental"))
-    lab.out("restore", lab.path("incremental"))
+    lab.out("backups", "restore", lab.path("incremental"))
     expect(sorted(lab.out("lease", "show", kept, "--keys").split()) == ["a", "b", "later"],
            "the restored lease's keys")
     lab.out("lease", "renew", kept)
@@ -391,9 +391,9 @@ def live_restore(lab):
     lab.start()
     lease = lab.out("lease", "grant", "1h")
     lab.out("kv", "txn", "-", data=f"put a 1 lease {lease}\nput b 1 lease {lease}")
-    lab.out("backup", lab.path("full"))
+    lab.out("backups", "export", lab.path("full"))
     lab.out("kv", "txn", "-", data=f"del a\nput b detached\nput c 1 lease {lease}")
-    lab.out("restore", lab.path("full"), "--missing")
+    lab.out("backups", "restore", lab.path("full"), "--missing")
     expect(sorted(lab.out("lease", "show", lease, "--keys").split()) == ["a", "c"], "the keys")
     lab.out("lease", "revoke", lease)
     expect(lab.keys() == ["b"], "a restored key has outlived its lease")
@@ -435,7 +435,7 @@ def limited_credentials(lab):
     restorer = lab.credential("restorer", "--read", "", "--write", "")
     lease = lab.out("lease", "grant", "1h", **writer)
     lab.out("kv", "put", "shop/0", 1, "--lease", lease, **writer)
-    lab.out("backup", lab.path("full"))
+    lab.out("backups", "export", lab.path("full"))
     until(lambda: remaining_ms() < 3597000, 60, "the lease ages")
     before = remaining_ms()
     lab.children.append(subprocess.Popen([lab.ctl_path, "lease", "keep-alive", lease],
@@ -446,7 +446,7 @@ def limited_credentials(lab):
     lab.error("CAIRN-0407", 4, "kv", "put", "shop/extra", 1, "--lease", lease, "--timeout", "60s",
               **writer)
     lab.out("lease", "revoke", lease, "--timeout", "60s")
-    lab.error("CAIRN-0436", 4, "restore", lab.path("full"), "--missing", **restorer)
+    lab.error("CAIRN-0436", 4, "backups", "restore", lab.path("full"), "--missing", **restorer)
     expect(lab.keys() == [], "a restored key has no lease")
 
 

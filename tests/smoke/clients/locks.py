@@ -85,7 +85,7 @@ def read_only(lab):
         expect(listed == set(map(str.encode, KEYS[:4])), f"KEYS returns {listed}")
     provisional = lab.version("changed")
     expect(provisional.endswith(".255.1"), f"the version {provisional} is not provisional")
-    lab.ctl("backup", lab.path("backup"), code=0)
+    lab.ctl("backups", "export", lab.path("backup"), code=0)
     lab.ctl("lab", "start", code=0)
     until(lambda: lab.ctl("kv", "get", "changed", "--with-version").out.split()[1:] not in
           ([], [provisional]), 60, "the committed write is applied")
@@ -93,7 +93,7 @@ def read_only(lab):
            "the version has not grown")
     lab.ctl("lab", "down")
     lab.up()
-    lab.ctl("restore", lab.path("backup"), code=0)
+    lab.ctl("backups", "restore", lab.path("backup"), code=0)
     lab.await_gateway(0)
     with Client(lab.redis(0)) as client:
         expect(client("MGET", *KEYS) == VALUES, "the backup has other values")

@@ -156,7 +156,7 @@ def permissions(lab):
                            ("reader", "delete", "a", "-y"), ("reader", "tail", "b"),
                            ("other", "append", "a", "x")):
         expect("CAIRN-0407" in lab.ctl("log", *command, env=env[name]).err, f"{name} {command}")
-    lab.ctl("backup", lab.path("unpinned"), code=0, env=env["other"])
+    lab.ctl("backups", "export", lab.path("unpinned"), code=0, env=env["other"])
     lab.ctl("client", "revoke", "reader", "--read-log", "a", code=0)
     until(lambda: "CAIRN-0407" in lab.ctl("log", "tail", "a", env=env["reader"]).err, 60, "revoke")
 
@@ -199,7 +199,7 @@ def backups(lab):
         owner = active(writers)
         floors.append(committed(writers))
         since = ["--since", lab.path(f"b{i - 1}")] if i % 2 else []
-        backup = lab.spawn("backup", lab.path(f"b{i}"), "--rate", "1MiB", *since)
+        backup = lab.spawn("backups", "export", lab.path(f"b{i}"), "--rate", "1MiB", *since)
         if i >= 2:
             owner.signal(signal.SIGSTOP)
             active([w for w in writers if w is not owner])
@@ -207,10 +207,10 @@ def backups(lab):
         expect(backup.wait(120) == 0, f"backup {i}")
 
     owner = active(writers)
-    lab.error("CAIRN-0434", 5, "restore", lab.path("b0"))
-    notes = lab.ctl("restore", lab.path("b0"), "--missing", code=0).err
+    lab.error("CAIRN-0434", 5, "backups", "restore", lab.path("b0"))
+    notes = lab.ctl("backups", "restore", lab.path("b0"), "--missing", code=0).err
     expect("not replaced" in notes, "--missing keeps an existing log")
-    lab.ctl("restore", lab.path("b1"), "--force", code=0)
+    lab.ctl("backups", "restore", lab.path("b1"), "--force", code=0)
     until(lambda: all(REPLACED in w.lines() for w in writers), 60, "the restore stops the writers")
     active(writers)
     for w in writers:
@@ -219,38 +219,39 @@ def backups(lab):
 
     lab.ctl("lab", "down", code=0)
     lab.up("--wal-bytes", "128MiB", "--for-backup", lab.path("b3"))
-    lab.ctl("restore", lab.path("b3"), code=0)
+    lab.ctl("backups", "restore", lab.path("b3"), code=0)
     for i in (3, 2, 1, 0):
         if i == 0:
-            lab.ctl("restore", "-", "--force", data=Path(lab.path("b0")).read_bytes(), text=False,
+            lab.ctl("backups", "restore", "-", "--force", data=Path(lab.path("b0")).read_bytes(),
+                    text=False,
                     code=0)
         elif i != 3:
-            lab.ctl("restore", lab.path(f"b{i}"), "--force", code=0)
+            lab.ctl("backups", "restore", lab.path(f"b{i}"), "--force", code=0)
         state = lab.check("busy")
         expect(state["end"] >= floors[i] and state["snapshot_bytes"] == MIB, f"b{i}: {state}")
         expect(lab.records("idle") == ["a", "b"], "the idle log")
 
     # Only a cut includes the obsolete or unfinished snapshots that no writer has swept yet.
-    lab.ctl("backup", lab.path("full"), "--no-snapshot", code=0)
+    lab.ctl("backups", "export", lab.path("full"), "--no-snapshot", code=0)
     data = Path(lab.path("full")).read_bytes()
-    said = lab.ctl("backup", lab.path("cut"), "--since", lab.path("full"), code=0).err
+    said = lab.ctl("backups", "export", lab.path("cut"), "--since", lab.path("full"), code=0).err
     expect(f" {len(backup_records(data)) - 2} unchanged" in said,
            f"of the base's keys, only the two heads are stored again: {said}")
     for name, base, *options in ("pinned", "full", "--no-snapshot"), ("next", "cut"):
-        lab.ctl("backup", lab.path(name), "--since", lab.path(base), *options, code=0)
+        lab.ctl("backups", "export", lab.path(name), "--since", lab.path(base), *options, code=0)
         expect(os.path.getsize(lab.path(name)) < MIB // 10,
                f"{name}: the snapshot is not stored again")
     cut = data[:MIB // 2]
-    lab.ctl("restore", "-", "--force", data=cut, text=False, code=1)
+    lab.ctl("backups", "restore", "-", "--force", data=cut, text=False, code=1)
     expect(lab.check("busy")["end"] == state["end"], "a truncated pipe replaces no log")
     lab.ctl("log", "delete", "busy", "--yes", code=0)
-    lab.ctl("restore", "-", "--missing", data=data[:-1], text=False, code=1)
+    lab.ctl("backups", "restore", "-", "--missing", data=data[:-1], text=False, code=1)
     expect(lab.check("busy")["end"] == state["end"], "a failed restore publishes a complete log")
     lab.ctl("log", "delete", "busy", "--yes", code=0)
-    said = lab.ctl("restore", "-", "--missing", data=cut, text=False, code=1).err
+    said = lab.ctl("backups", "restore", "-", "--missing", data=cut, text=False, code=1).err
     expect("is unusable" in str(said), f"an incomplete log is named: {said}")
     lab.error("CAIRN-0462", 5, "log", "tail", "busy")
-    lab.ctl("restore", lab.path("next"), "--missing", code=0)
+    lab.ctl("backups", "restore", lab.path("next"), "--missing", code=0)
     expect(lab.check("busy")["end"] == state["end"], "a second restore completes the log")
     lost_pin(lab)
 
@@ -260,7 +261,7 @@ def outrun(lab):
     def is_no_snapshot():
         path.unlink(missing_ok=True)
         with report.open("w") as out:
-            backup = lab.spawn("backup", path, stderr=out)
+            backup = lab.spawn("backups", "export", path, stderr=out)
         while backup.poll() is None and "not a snapshot" not in report.read_text():
             backup.send_signal(signal.SIGSTOP)
             lab.ctl("kv", "import", "-", data=records, code=0)
@@ -278,16 +279,18 @@ def outrun(lab):
     alone = Path(lab.path("alone"))
     alone.mkdir()
     (alone / "newest").write_bytes(path.read_bytes())
-    expect("alone/newest" in lab.error("CAIRN-0459", 1, "restore", alone, "--missing").err, "fix")
+    expect("alone/newest" in lab.error("CAIRN-0459", 1, "backups", "restore", alone,
+                                       "--missing").err, "fix")
     for source in path, "-":
         lab.ctl("log", "delete", "idle", "--yes", code=0)
-        lab.ctl("restore", source, "--missing", data=path.read_bytes(), text=False, code=0)
+        lab.ctl("backups", "restore", source, "--missing", data=path.read_bytes(), text=False,
+                code=0)
         expect(lab.records("idle") == ["a", "b"], "the log is restored")
 
 
 def lost_pin(lab):
     lab.load("busy", "store", 8 * MIB)
-    backup = lab.spawn("backup", lab.path("lost"), "--rate", "256KiB", "--no-snapshot",
+    backup = lab.spawn("backups", "export", lab.path("lost"), "--rate", "256KiB", "--no-snapshot",
                        stderr=subprocess.PIPE, text=True)
     until(lambda: any(pin["position"] and pin["instance"] == "backup"
                       for pin in lab.info("busy")["pins"]), 60, "the backup pins the log")
@@ -298,7 +301,7 @@ def lost_pin(lab):
     said = backup.communicate(timeout=120)[1]
     expect(backup.returncode == 0 and "copying it again" in said, f"after a lost pin: {said}")
     end = lab.check("busy")["end"]
-    lab.ctl("restore", lab.path("lost"), "--force", code=0)
+    lab.ctl("backups", "restore", lab.path("lost"), "--force", code=0)
     expect(lab.check("busy")["end"] == end, "the second copy is complete")
 
 
@@ -306,7 +309,7 @@ def partial(lab):
     """Restores that lack a log's head, or that fail before they reach the logs."""
     def restore(records, *args, **options):
         path.write_bytes(b"".join(backup_chunks(records)))
-        return lab.ctl("restore", path, *args, **options).err
+        return lab.ctl("backups", "restore", path, *args, **options).err
 
     lab.up("--secure", "--nodes", 1, "--wal-bytes", "64MiB")
     lab.ctl("client", "add", "logs", "--read", "", "--write-log", "a", "--write-log", "b",
@@ -315,7 +318,7 @@ def partial(lab):
     path = Path(lab.path("backup"))
     for name in "a", "b":
         until(lambda: lab.ctl("log", "append", name, "saved", env=env).code == 0, 60, "append")
-    lab.ctl("backup", path, code=0)
+    lab.ctl("backups", "export", path, code=0)
     saved = backup_records(path.read_bytes())
     lab.ctl("log", "append", "a", "later", code=0)
     restore([r for r in saved if r[0] != b".redis/log/a/head"], "--force", code=0)
@@ -323,7 +326,7 @@ def partial(lab):
 
     lab.ctl("log", "delete", "b", "--yes", code=0)
     cut = backup_chunks([r for r in saved if r[0].startswith(b".redis/log/b/e/")])[:-1]
-    lab.ctl("restore", "-", "--missing", data=b"".join(cut), text=False, code=1)
+    lab.ctl("backups", "restore", "-", "--missing", data=b"".join(cut), text=False, code=1)
     lab.error("CAIRN-0462", 5, "log", "tail", "b")
     said = restore([(b"denied%d" % i, b"x") for i in range(300)] + saved, "--force", env=env)
     expect("DENIED" in said and lab.records("b") == ["saved"], f"b is completed: {said}")
@@ -336,7 +339,7 @@ def full(lab):
         lab.ctl("log", "append", name, "-", data=("x" * 999 + "\n") * 500, code=0)
     lab.ctl("kv", "import", "-", data="".join(f"k{i}\t{'v' * 800}\n" for i in range(30000)), code=1)
     lab.error("CAIRN-0404", 1, "log", "append", "a", "y" * 50000, "--timeout", "1s")
-    lab.ctl("backup", lab.path("backup"), code=0)
+    lab.ctl("backups", "export", lab.path("backup"), code=0)
     lab.ctl("log", "trim", "a", "--before", 500 * 999, code=0)
     lab.ctl("log", "delete", "b", "--yes", code=0)
     expect(lab.log_keys("a") == {".redis/log/a/head"} and not lab.log_keys("b"), "keys remain")

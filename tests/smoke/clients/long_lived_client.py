@@ -70,7 +70,7 @@ def replace(lab, turn):
         lab.ctl("lab", "add", "--replaces", node, code=0)
     else:
         reformat(lab, new)
-        lab.ctl("member", "replace", node, f"node{new}", "--id", new, "--address",
+        lab.ctl("node", "register", f"node{new}", "--replaces", node, "--id", new, "--address",
                 f"10.77.0.{new + 1}", "--yes", code=0)
     until(lambda: node not in lab.members() and
           all(m["state"] == "SERVING" for m in lab.members().values()), 60, f"{node} is replaced")
@@ -79,13 +79,13 @@ def replace(lab, turn):
 def rebuild(lab, child):
     """The client keeps running while the new cluster is empty, and must not restart from 0."""
     child.send_signal(signal.SIGSTOP)  # what is written after a backup is lost with the cluster
-    lab.ctl("backup", lab.path("backup"), code=0)
+    lab.ctl("backups", "export", lab.path("backup"), code=0)
     lab.ctl("lab", "down", code=0)
     lab.up("--links", "veth", "--for-backup", lab.path("backup"))
     child.send_signal(signal.SIGCONT)
     time.sleep(STOPPED)
     expect(lab.word() == "RECOVERING", f"an empty cluster reports {lab.word()}")
-    lab.ctl("restore", lab.path("backup"), code=0)
+    lab.ctl("backups", "restore", lab.path("backup"), code=0)
 
 
 def test(build, args):

@@ -26,10 +26,10 @@ def round_trip(lab, name, settings, loads):
     expect("NO_SPACE" in results[-1].err, f"{name}: the store is not full: {results[-1]}")
     wanted = export(lab)
     note(f"{name}: {len(wanted)} keys")
-    lab.ctl("backup", lab.path(name), "--rate", 0, code=0)
+    lab.ctl("backups", "export", lab.path(name), "--rate", 0, code=0)
     lab.ctl("lab", "down", code=0)
     lab.up(*settings, "--for-backup", lab.path(name))
-    lab.ctl("restore", lab.path(name), code=0)
+    lab.ctl("backups", "restore", lab.path(name), code=0)
     expect(export(lab) == wanted, f"{name}: the restored data differs")
     lab.ctl("kv", "del", "0:0", code=0)
     lab.histories.clear()  # they lack the writes of the restore

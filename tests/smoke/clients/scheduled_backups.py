@@ -40,7 +40,7 @@ def stop_cluster(lab, child=None):
     """Stop the cluster for longer than the request timeout. A running command must resume. If
     `child` is None, a backup starts during the outage and must wait."""
     lab.ctl("lab", "kill", "all", code=0)
-    child = child or lab.spawn("backup", lab.path("late"), *TIMEOUT)
+    child = child or lab.spawn("backups", "export", lab.path("late"), *TIMEOUT)
     lab.error("CAIRN-0430", 6, "kv", "count", *TIMEOUT)
     lab.error("CAIRN-0430", 6, "kv", "count", *TIMEOUT)
     expect(child.poll() is None, "the command ended during the outage")
@@ -49,7 +49,7 @@ def stop_cluster(lab, child=None):
 
 
 def outage(lab):
-    child = lab.spawn("backup", lab.path("long"), "--rate", "200KiB", *TIMEOUT)
+    child = lab.spawn("backups", "export", lab.path("long"), "--rate", "200KiB", *TIMEOUT)
     until(lambda: os.path.exists(lab.path("long.partial")), 30, "the backup starts")
     stop_cluster(lab, child)
     # Keys are scanned again, because the node has changed.
@@ -73,8 +73,8 @@ def outage(lab):
 def outage_of_scan(lab):
     """The outage starts during a scan for keys, not during the read of a value."""
     lab.ctl("kv", "import", "-", data="".join(f"more{i}\t\n" for i in range(20000)), code=0)
-    lab.ctl("backup", lab.path("more"), code=0)
-    for command in (("backup", "-", "--since", lab.path("more")),
+    lab.ctl("backups", "export", lab.path("more"), code=0)
+    for command in (("backups", "export", "-", "--since", lab.path("more")),
                     ("kv", "export", "more", "--window", 1024)):
         with open(lab.path("said"), "w+") as errors, ThreadPoolExecutor(1) as pool:
             child = lab.spawn(*command, *TIMEOUT, stdout=subprocess.PIPE, stderr=errors)
@@ -104,9 +104,9 @@ def export_times_out(lab):
 def name_conflict(lab):
     """Two backups compete for one name, and then another file takes the name during a backup."""
     path = lab.path("name")
-    child = lab.spawn("backup", path, "--rate", "500KiB")
+    child = lab.spawn("backups", "export", path, "--rate", "500KiB")
     until(lambda: os.path.exists(path + ".partial"), 30, "the backup starts")
-    lab.error("CAIRN-0431", 5, "backup", path)
+    lab.error("CAIRN-0431", 5, "backups", "export", path)
     with open(path, "w") as f:
         f.write("theirs")
     expect(child.wait(60) == 5, "the backup must report that its name is taken")
@@ -152,7 +152,8 @@ def restore_with_writers(lab, directory, newest):
     lab.up("--nodes", 1, "--for-backup", directory)
     with open(newest, "rb") as f:
         data = f.read()
-    child = lab.spawn("restore", "-", "--missing", stdin=subprocess.PIPE, stderr=subprocess.PIPE)
+    child = lab.spawn("backups", "restore", "-", "--missing", stdin=subprocess.PIPE,
+                      stderr=subprocess.PIPE)
     child.stdin.write(data[:1000])
     child.stdin.flush()
     lab.ctl("cluster", "open", code=0)
@@ -162,11 +163,11 @@ def restore_with_writers(lab, directory, newest):
     expect(child.returncode == 0 and "2 keys have a newer" in err, err)
     expect(lab.ctl("kv", "get", "key7", code=0).out == "new\n", "restore overwrote a newer value")
     lab.ctl("kv", "del", "key9", code=0)
-    lab.error("CAIRN-0434", 5, "restore", directory)
-    err = lab.ctl("restore", directory, "--missing", code=0).err
+    lab.error("CAIRN-0434", 5, "backups", "restore", directory)
+    err = lab.ctl("backups", "restore", directory, "--missing", code=0).err
     expect("1 keys restored" in err, err)
     expect(lab.ctl("kv", "get", "key7", code=0).out == "new\n", "--missing overwrote a key")
-    lab.ctl("restore", directory, "--force", code=0)
+    lab.ctl("backups", "restore", directory, "--force", code=0)
     text = lab.ctl("kv", "export", "key", code=0).out
     expect(sorted(text.splitlines()) == wanted(), "--force did not restore the original values")
     lab.histories.clear()  # they lack the restore's writes
@@ -176,7 +177,8 @@ def half_forced(lab, data):
     """Start restore --force with half of its input. Return the process and the last key."""
     first, *_, last = (f"key{int(n[:-200])}" for n in re.findall(rb"key(\d{201,})", data))
     lab.ctl("kv", "put", first, "wrong", code=0)
-    child = lab.spawn("restore", "-", "--force", stdin=subprocess.PIPE, stderr=subprocess.PIPE)
+    child = lab.spawn("backups", "restore", "-", "--force", stdin=subprocess.PIPE,
+                      stderr=subprocess.PIPE)
     child.stdin.write(data[:len(data) // 2])
     child.stdin.flush()
     until(lambda: lab.ctl("kv", "get", first).out != "wrong\n", 30, "the restore starts")
@@ -198,17 +200,17 @@ def forced(lab, newest):
     expect(child.wait(30) == -signal.SIGTERM, f"expected death by SIGTERM: {child.returncode}")
     err = child.communicate()[1].decode()
     expect("keys restored" in err and "CAIRN-0425" in err and "again with --force" in err, err)
-    lab.ctl("restore", newest, "--force", "--window", 1024, code=0)
+    lab.ctl("backups", "restore", newest, "--force", "--window", 1024, code=0)
     lab.histories.clear()
 
 
 def too_large(lab):
     """A new cluster with smaller logs takes all but what is too large for it."""
     lab.ctl("kv", "put", "large", "-", data="x" * 900000, code=0)
-    lab.ctl("backup", lab.path("large"), code=0)
+    lab.ctl("backups", "export", lab.path("large"), code=0)
     lab.ctl("lab", "down", code=0)
     lab.up("--nodes", 1, "--wal-bytes", "8MiB", "--keys", 20000)
-    err = lab.error("CAIRN-0436", 1, "restore", lab.path("large")).err
+    err = lab.error("CAIRN-0436", 1, "backups", "restore", lab.path("large")).err
     expect("'large': the value (900000 bytes)" in err, f"the error omits the key: {err}")
     text = lab.ctl("kv", "export", "key", code=0).out
     expect(sorted(text.splitlines()) == wanted(), "the other keys were not restored")

@@ -44,11 +44,11 @@ def write(lab, value):
 def rejoin(lab, shards, *args):
     lab.ctl("lab", "kill", ODD, code=0)
     write(lab, "without it")
-    lab.ctl("member", "remove", ODD, "--yes", code=0)
+    lab.ctl("node", "remove", ODD, "--yes", code=0)
     reformat(lab, ODD, shards, "--join")
     lab.ctl("lab", "start", ODD, code=0)
     until(lambda: "CAIRN-0151" not in health(lab, 0), 30, "the warning ends")
-    lab.ctl("member", "add", "node2", "--address", "10.77.0.3", "--id", ODD, *args, code=0)
+    lab.ctl("node", "register", "node2", "--address", "10.77.0.3", "--id", ODD, *args, code=0)
 
 
 def test(build, _):

@@ -35,7 +35,7 @@ class Bank:
         with Client(lab.redis(0)) as client:
             for i in range(accounts):
                 client.says("OK", "SET", f"account{i}", value)
-        lab.ctl("backup", lab.path("idle"), "--rate", 0, code=0, timeout=600)
+        lab.ctl("backups", "export", lab.path("idle"), "--rate", 0, code=0, timeout=600)
         self.idle_bytes = os.path.getsize(lab.path("idle"))
         os.remove(lab.path("idle"))
 
@@ -74,7 +74,8 @@ class Bank:
 
     def backup(self, *args, **more):
         with open(self.lab.path("report"), "w") as report:
-            return self.lab.spawn("backup", "-", *args, stdout=subprocess.PIPE, stderr=report,
+            return self.lab.spawn("backups", "export", "-", *args, stdout=subprocess.PIPE,
+                                  stderr=report,
                                   **more)
 
     def report(self):
@@ -99,7 +100,7 @@ class Bank:
         self.stop()
         self.lab.ctl("lab", "down", code=0)
         self.lab.up_patient(*self.options)
-        self.lab.ctl("restore", self.lab.path("backup"), code=0, timeout=1200)
+        self.lab.ctl("backups", "restore", self.lab.path("backup"), code=0, timeout=1200)
         with Client(self.lab.redis(0)) as client:
             values = [client("GET", f"account{i}") for i in range(self.accounts)
                       if self.value_bytes < 32 * KIB or i % 64 == 0]

@@ -54,7 +54,7 @@ def check_cairnctl(lab):
     expect(first.code != 0 and not first.out, f"the limit omits an undecided key: {first}")
     clear = lab.ctl("kv", "list", "order/", "--after", "order/150", code=0)
     expect(clear.out.split() == KEYS[151:], "a range without undecided keys is incomplete")
-    lab.ctl("backup", lab.path("backup"), code=0)
+    lab.ctl("backups", "export", lab.path("backup"), code=0)
     locks = lab.ctl("locks", "-H", "--timeout", "3s", code=0).out.split()
     expect(locks[:2] == ["job", "holder"], f"the locks are {locks}")
 

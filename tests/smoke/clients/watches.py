@@ -124,7 +124,7 @@ def snapshot(lab):
 def restore(lab, path, piped=False, force=False):
     if not force:
         lab.ctl("kv", "del", "--prefix", "bank/", "--yes", code=0)
-    lab.ctl("restore", "-" if piped else path, *["--force"] * force, code=0, text=False,
+    lab.ctl("backups", "restore", "-" if piped else path, *["--force"] * force, code=0, text=False,
             data=Path(path).read_bytes() if piped else None)
     accounts = lab.stored("bank/")
     expect_total(accounts.values(), f"{path} ({piped=}, {force=})")
@@ -144,28 +144,29 @@ def resumed_restore(lab):
     path.write_bytes(data)
     for source in "-", path:
         lab.load([("a", 100), ("c", 1)])  # a client happens to write the uncorrected values
-        done = lab.ctl("restore", source, "--missing", data=data, text=False, code=0)
+        done = lab.ctl("backups", "restore", source, "--missing", data=data, text=False, code=0)
         expect(lab.stored("") == {"a": "100", "b": "130", "c": "1"}, f"a live cluster: {done}")
         for key in "abc":
             lab.ctl("kv", "del", key, code=0)
-        lab.ctl("restore", "-", data=corrected_backup([(b"a", b"100")])[:-1], text=False, code=1)
-        done = lab.ctl("restore", source, "--missing", data=data, text=False, code=5)
+        lab.ctl("backups", "restore", "-", data=corrected_backup([(b"a", b"100")])[:-1], text=False,
+                code=1)
+        done = lab.ctl("backups", "restore", source, "--missing", data=data, text=False, code=5)
         expect(lab.stored("")["a"] == "100", "--missing has overwritten a key")
         expect(b"'a'" in done.err and b"delete" not in done.err, f"the advice: {done}")
         lab.ctl("kv", "del", "a", code=0)
-        lab.ctl("restore", source, "--missing", data=data, text=False, code=0)
+        lab.ctl("backups", "restore", source, "--missing", data=data, text=False, code=0)
         expect(lab.stored("") == {"a": "70", "b": "130"}, "no correction, or the marker remains")
     lab.ctl("kv", "put", "a", "100", code=0)
-    lab.ctl("restore", "-", "--force", data=data, text=False, code=0)
+    lab.ctl("backups", "restore", "-", "--force", data=data, text=False, code=0)
     expect(lab.stored("") == {"a": "70", "b": "130"}, "--force has not corrected the key")
     for source in "-", path:
         lab.ctl("lab", "down", code=0)
         lab.up("--nodes", 1, "--for-backup", path)
         partial = corrected_backup([(b"a", b"100"), (b"c", b"1")])[:-1]
-        failed = lab.ctl("restore", "-", data=partial, text=False, code=1)
+        failed = lab.ctl("backups", "restore", "-", data=partial, text=False, code=1)
         expect("2 keys restored" in str(failed.err), f"the truncated stream: {failed}")
-        lab.ctl("restore", source, "--missing", data=data, text=False, code=5)
-        lab.ctl("restore", source, "--force", data=data, text=False, code=0)
+        lab.ctl("backups", "restore", source, "--missing", data=data, text=False, code=5)
+        lab.ctl("backups", "restore", source, "--force", data=data, text=False, code=0)
         expect(lab.stored("") == {"a": "70", "b": "130"}, "a closed cluster is not corrected")
 
 
@@ -179,17 +180,18 @@ def restore_without_marker(lab):
     path.write_bytes(data)
     limited = {"env": {"CAIRN_KEY": key}, "text": False}
     partial = corrected_backup([(b"a", b"100")])[:-1]
-    done = lab.ctl("restore", "-", data=partial, code=1, **limited)
+    done = lab.ctl("backups", "restore", "-", data=partial, code=1, **limited)
     expect(b"cannot write the marker" in done.err, f"no warning: {done}")
     for source in "-", path:
-        done = lab.ctl("restore", source, "--missing", data=data, code=5, **limited)
+        done = lab.ctl("backups", "restore", source, "--missing", data=data, code=5, **limited)
         expect(b"'a'" in done.err, f"the uncorrected key is not listed: {done}")
-    lab.ctl("restore", path, "--force", code=0, **limited)
+    lab.ctl("backups", "restore", path, "--force", code=0, **limited)
     expect(lab.stored("") == {"a": "70"}, "--force has not corrected the key")
     lab.ctl("kv", "put", "a", "100", code=0)
     full = lab.ctl("kv", "import", "-", data="".join(f"{i}\tv\n" for i in range(3000)))
     expect("NO_SPACE" in full.err, f"the store is not full: {full}")
-    done = lab.ctl("restore", "-", "--force", data=corrected_backup([(b"a", b"70")]), text=False,
+    done = lab.ctl("backups", "restore", "-", "--force", data=corrected_backup([(b"a", b"70")]),
+                   text=False,
                    code=0)
     expect(b"NO_SPACE" in done.err and lab.stored("a") == {"a": "70"}, f"a full store: {done}")
 
@@ -201,12 +203,14 @@ def disposable_keys(lab):
     lab.ctl("redis", "script", "load", "return 1", code=0)
     lab.load((".redis/" + name, 0) for name in
              ("sentinels", "messages/9", "subscribers/9", "turns/9", "restore/9"))
-    expect("0 keys copied" in lab.ctl("backup", empty, code=0).err, "the backup is not empty")
+    expect("0 keys copied" in lab.ctl("backups", "export", empty, code=0).err,
+           "the backup is not empty")
     lab.load([(".redis/3/a", 1)])
-    expect("1 keys copied" in lab.ctl("backup", path, code=0).err, "database 3 is data")
-    expect("has 1 keys" in lab.ctl("restore", path, code=5).err, "the count of existing keys")
+    expect("1 keys copied" in lab.ctl("backups", "export", path, code=0).err, "database 3 is data")
+    expect("has 1 keys" in lab.ctl("backups", "restore", path, code=5).err,
+           "the count of existing keys")
     lab.ctl("kv", "del", ".redis/3/a", code=0)
-    lab.ctl("restore", path, code=0)
+    lab.ctl("backups", "restore", path, code=0)
     lab.ctl("kv", "get", ".redis/3/a", code=0)
 
 
@@ -219,8 +223,10 @@ def concurrent_restore(lab):
     # The client writes d before the restore does, so the origin of its value is uncertain.
     for option, keys, code in ("--missing", "ab", 0), ("--missing", "abd", 5), ("--force", "ab", 0):
         lab.up("--nodes", 1, "--for-backup", path)
-        lab.ctl("restore", "-", data=corrected_backup([(b"e", b"1")])[:-1], text=False, code=1)
-        process = lab.spawn("restore", "-", option, stdin=subprocess.PIPE, stderr=subprocess.PIPE)
+        lab.ctl("backups", "restore", "-", data=corrected_backup([(b"e", b"1")])[:-1], text=False,
+                code=1)
+        process = lab.spawn("backups", "restore", "-", option, stdin=subprocess.PIPE,
+                            stderr=subprocess.PIPE)
         process.stdin.write(b"".join(chunks[:4]))
         process.stdin.flush()
         until(lambda: lab.members()[0]["keys"] == 5, 60, "three keys are restored")
@@ -258,7 +264,8 @@ def bank(lab):
     for turn, victim in enumerate([None, 0, 1, 2, "all"]):
         since = ["--since", files[-1]] if turn % 2 else []
         files.append(lab.path(f"{turn}.backup"))
-        backup = lab.spawn("backup", files[-1], "--rate", 600, *since, stderr=subprocess.PIPE)
+        backup = lab.spawn("backups", "export", files[-1], "--rate", 600, *since,
+                           stderr=subprocess.PIPE)
         size = watcher.path.stat().st_size
         until(lambda: watcher.path.stat().st_size > size + 10000, 90, "transfers commit")
         kill_client()

@@ -41,9 +41,9 @@ def one_moves(lab):
     until(lambda: addresses(lab) == ["10.77.0.1", "10.77.0.77", "10.77.0.3"], 10, "it is agreed on")
     expect(lab.ctl("kv", "get", "k", "--node", 1, code=0).out == "meanwhile\n", "what it missed")
     expect("10.77.0.77 (previously 10.77.0.2)" in lab.ctl("events", code=0).out, "an event")
-    lab.error("CAIRN-0315", 5, "member", "address", 1, "10.77.0.78")
-    lab.error("CAIRN-0608", 2, "member", "address", 1, "10.77.0")
-    lab.ctl("member", "address", 1, "10.77.0.77", code=0)
+    lab.error("CAIRN-0315", 5, "node", "locate", 1, "10.77.0.78")
+    lab.error("CAIRN-0608", 2, "node", "locate", 1, "10.77.0")
+    lab.ctl("node", "locate", 1, "10.77.0.77", code=0)
 
 
 def all_move(lab):
@@ -62,7 +62,7 @@ def all_move(lab):
     wanted = ["10.88.0.1", "10.88.0.77", "10.88.0.3"]
     until(lambda: addresses(lab) == wanted, 10, "all are agreed on")
     for node in range(3):
-        until(lambda n=node: "delta" in lab.ctl("member", "list", *lab.socket(n), code=0).out, 10,
+        until(lambda n=node: "delta" in lab.ctl("node", "list", *lab.socket(n), code=0).out, 10,
               f"node {node} knows the new name of node 2")
     for node in range(3):
         expect(lab.ctl("kv", "get", "k", "--node", node, code=0).out == "meanwhile\n", "the data")

@@ -82,10 +82,10 @@ def shapes(lab):
     expect("HEALTHY" in table.splitlines()[0] and "of 3 voters" in table, f"one screen: {table}")
     expect("BYPASS" in table and max(map(len, table.splitlines())) <= 80, f"80 columns: {table}")
     until(lambda: lab.lag() == ["0"] * 3, 30, "nobody lacks an update")
-    plain = lab.ctl("member", "list", "-H", code=0).out.splitlines()
+    plain = lab.ctl("node", "list", "-H", code=0).out.splitlines()
     expect(len(plain) == 3 and plain[0].split("\t")[0] == "node0", f"plain rows: {plain}")
     for member in info["members"]:  # any node answers for all
-        one = lab.ctl("member", "list", "-o", "json", *lab.socket(member["node"]), code=0).json()
+        one = lab.ctl("node", "list", "-o", "json", *lab.socket(member["node"]), code=0).json()
         expect([m["name"] for m in one["members"]] == ["node0", "node1", "node2"], one)
 
 
@@ -137,16 +137,16 @@ def planned_restart(lab):
 
 def drain(lab):
     with Load(lab):
-        lab.ctl("member", "drain", "node1", code=0)
+        lab.ctl("node", "drain", "node1", code=0)
         expect((lab.state(1), lab.word()) == ("DRAINED", "DEGRADED"), lab.status())
         until(lambda: lab.word(*lab.socket(1)) == "DRAINED", 30, "it says what it is, asked alone")
         expect("CAIRN-0113" in lab.ctl("health", code=8).err, "with the reason")
         lab.error("CAIRN-0405", 6, "kv", "get", "load", "--node", 1, "--timeout", "500ms")
         # Two copies are the least: a second one is not given away unasked.
-        lab.error("CAIRN-0317", 5, "member", "drain", 2)
-        lab.error("CAIRN-0606", 2, "member", "drain", 2, "--force")
-        lab.ctl("member", "drain", 1, code=0)  # again: nothing to do
-        lab.ctl("member", "undrain", 1, code=0)
+        lab.error("CAIRN-0317", 5, "node", "drain", 2)
+        lab.error("CAIRN-0606", 2, "node", "drain", 2, "--force")
+        lab.ctl("node", "drain", 1, code=0)  # again: nothing to do
+        lab.ctl("node", "undrain", 1, code=0)
         lab.await_word("HEALTHY", "WARNINGS")
     lab.ctl("kv", "put", "d", "after", "--node", 1, code=0)
     holds(lab, 2, "d", "after")
@@ -156,19 +156,19 @@ def drain(lab):
 def read_only(lab):
     """By force below copies_min: reads go on, updates are refused; and back."""
     lab.ctl("kv", "put", "ro", "before", code=0)
-    lab.ctl("member", "drain", 1, code=0)
-    lab.ctl("member", "drain", 2, "--force", "--yes", code=0)
+    lab.ctl("node", "drain", 1, code=0)
+    lab.ctl("node", "drain", 2, "--force", "--yes", code=0)
     lab.await_word("READ_ONLY")
     lab.ctl("health", code=1)
     holds(lab, 0, "ro", "before")
     result = lab.ctl("kv", "put", "ro", "during", "--node", 0, "--timeout", "500ms")
     expect(result.code == 6, f"updates are refused: {result}")
-    lab.error("CAIRN-0316", 5, "member", "drain", 0, "--force", "--yes")
+    lab.error("CAIRN-0316", 5, "node", "drain", 0, "--force", "--yes")
     lab.ctl("cluster", "copies", 1, code=0)
     lab.await_word("DEGRADED")
     lab.ctl("kv", "put", "ro", "one copy", "--node", 0, code=0)
-    lab.ctl("member", "undrain", 1, code=0)
-    lab.ctl("member", "undrain", 2, code=0)
+    lab.ctl("node", "undrain", 1, code=0)
+    lab.ctl("node", "undrain", 2, code=0)
     until(lambda: "CAIRN-0136" in lab.ctl("health").err, 30, "health says that one copy is few")
     lab.ctl("cluster", "copies", 2, code=0)
     lab.serving()
@@ -179,20 +179,20 @@ def read_only(lab):
 
 def grow(lab):
     """A fourth node, as a learner first; refusals on the way."""
-    lab.error("CAIRN-0608", 2, "member", "add", "x")
+    lab.error("CAIRN-0608", 2, "node", "register", "x")
     lab.error("CAIRN-0608", 2, "lab", "add", "--witness", "--learner")
-    lab.error("CAIRN-0608", 2, "member", "add", "x", "--address", "10.77.0.300")
-    lab.error("CAIRN-0608", 2, "member", "add", "12", "--address", "10.77.0.9")
-    lab.error("CAIRN-0315", 5, "member", "add", "x", "--address", "10.77.0.2")
-    lab.error("CAIRN-0315", 5, "member", "add", "node1", "--address", "10.77.0.9")
-    lab.error("CAIRN-0604", 3, "member", "remove", 5, "--yes")
-    lab.error("CAIRN-0606", 2, "member", "remove", 2)
+    lab.error("CAIRN-0608", 2, "node", "register", "x", "--address", "10.77.0.300")
+    lab.error("CAIRN-0608", 2, "node", "register", "12", "--address", "10.77.0.9")
+    lab.error("CAIRN-0315", 5, "node", "register", "x", "--address", "10.77.0.2")
+    lab.error("CAIRN-0315", 5, "node", "register", "node1", "--address", "10.77.0.9")
+    lab.error("CAIRN-0604", 3, "node", "remove", 5, "--yes")
+    lab.error("CAIRN-0606", 2, "node", "remove", 2)
     with Load(lab):
         lab.ctl("lab", "add", "--learner", code=0)
         expect(lab.state(3) == "LEARNER", f"it waits: {lab.members()[3]}")
         expect(lab.status()["cluster"]["voters"] == 3, "and does not vote")
         lab.error("CAIRN-0405", 6, "kv", "get", "load", "--node", 3, "--timeout", "500ms")
-        lab.ctl("member", "promote", "node3", code=0)
+        lab.ctl("node", "promote", "node3", code=0)
         lab.serving()
     incarnation = lab.members()[3]["incarnation"]
     os.kill(lab.pid("cairn-dataplane", 3), signal.SIGKILL)
@@ -226,7 +226,7 @@ def patient(lab):
         os.kill(pid, signal.SIGCONT)
     rest = child.communicate(timeout=110)[1]
     expect(said[-1] and child.returncode == 0, f"it waits, and adds the node: {said} {rest}")
-    lab.ctl("member", "remove", 3, "--yes", code=0)
+    lab.ctl("node", "remove", 3, "--yes", code=0)
 
 
 def five_and_three(lab):
@@ -239,7 +239,7 @@ def five_and_three(lab):
         cluster = lab.status()["cluster"]
         expect((cluster["members"], cluster["voters"]) == (5, 5), f"five: {cluster}")
         for node in (0, 1):
-            lab.ctl("member", "remove", node, "--yes", code=0)
+            lab.ctl("node", "remove", node, "--yes", code=0)
         until(lambda: sorted(lab.members()) == [2, 3, 4], 60, f"three: {lab.members()}")
     lab.ctl("cluster", "copies", 2, code=0)
     lab.ctl("lab", "kill", "all", code=0)
@@ -261,7 +261,7 @@ def replace(lab):
         lab.await_word("DEGRADED")
         lab.ctl("lab", "add", "--replaces", 1, code=0)
         until(lambda: sorted(lab.members()) == [0, 2, 3, 4], 60, f"4 for 1: {lab.members()}")
-        lab.ctl("member", "remove", "node3", "--yes", code=0)
+        lab.ctl("node", "remove", "node3", "--yes", code=0)
         until(lambda: sorted(lab.members()) == [0, 2, 4], 60, f"3 is gone: {lab.members()}")
     holds(lab, 4, "d", "by the fourth")
     until(lambda: lab.word(*lab.socket(3)) == "REMOVED", 30, "the removed one says so")
@@ -278,7 +278,7 @@ def lost_disk(lab):
     lab.ctl("lab", "kill", node, code=0)
     lab.await_state(node, *GONE)
     with Load(lab):
-        lab.ctl("member", "remove", node, "--yes", code=0)
+        lab.ctl("node", "remove", node, "--yes", code=0)
         rejoin(lab, node)
     holds(lab, node, "d", "by the fourth")
 
@@ -290,9 +290,9 @@ def wrong_engine(lab):
     lab.ctl("lab", "kill", node, code=0)
     lab.await_state(node, *GONE)
     with Load(lab):
-        lab.ctl("member", "remove", node, "--yes", code=0)
+        lab.ctl("node", "remove", node, "--yes", code=0)
         format_anew(lab, node, "hermes" if RAFT else "raft")
-        lab.ctl("member", "add", f"node{node}", "--address", f"10.77.0.{node + 1}", "--id", node,
+        lab.ctl("node", "register", f"node{node}", "--address", f"10.77.0.{node + 1}", "--id", node,
                 "--no-wait", code=0)
         said = until(lambda: (r := lab.ctl("health", *lab.socket(node))) and
                      "CAIRN-0123" in r.err and r, 20, "it says that it is of another engine")
@@ -319,7 +319,7 @@ def words(lab):
     lab.await_word("NO_QUORUM")
     result = lab.ctl("health", code=1)
     expect("CAIRN-0114" in result.err, f"with the reason: {result}")
-    lab.error("CAIRN-0311", 6, "member", "drain", first)
+    lab.error("CAIRN-0311", 6, "node", "drain", first)
     lab.ctl("lab", "start", second, code=0)
     lab.ctl("lab", "start", third, code=0)
     lab.await_word("WARNINGS", "HEALTHY")  # nodes lost or removed before do not answer
@@ -495,7 +495,7 @@ def format_anew(lab, node, engine):
 def rejoin(lab, node):
     """A node whose disk is lost comes back under its old number, formatted to join."""
     format_anew(lab, node, lab.description()["engine"])  # it waits to be told who its cluster is
-    lab.ctl("member", "add", f"node{node}", "--address", f"10.77.0.{node + 1}", "--id", node,
+    lab.ctl("node", "register", f"node{node}", "--address", f"10.77.0.{node + 1}", "--id", node,
             code=0)
 
 
@@ -516,7 +516,7 @@ def witness(lab):
     expect(lab.word() == "DEGRADED", "it goes on with one")
     lab.error("CAIRN-0405", 6, "kv", "get", "w", "--node", 2, "--timeout", "500ms")
     if not RAFT:
-        lab.error("CAIRN-0316", 5, "member", "drain", 0, "--force", "--yes")
+        lab.error("CAIRN-0316", 5, "node", "drain", 0, "--force", "--yes")
     done = util(lab, "recover", "--unsafe", "--yes", "--config",
                 os.path.join(lab.dir, "node2", "node.toml"))
     expect(done.returncode == 5, f"a running witness: {done}")

@@ -45,7 +45,7 @@ def expect_no_writes(lab, error):
 
 def test_power_failure(lab):
     """The cluster waits for a node that is down, while another still has its read lease."""
-    lab.ctl("backup", lab.path("backup"), code=0)
+    lab.ctl("backups", "export", lab.path("backup"), code=0)
     lab.ctl("lab", "kill", 2, code=0)
     until(lambda: can_write(lab), 30, "two nodes accept writes")
     lab.ctl("lab", "kill", 1, code=0)

@@ -34,13 +34,13 @@ CHANGE = {"lease grant", "lease renew", "lease keep-alive", "lease revoke",
           "cluster restart", "cluster resume", "node lock",
           "config set", "config unset", "config apply", "node configure",
           "cluster copies", "cluster open", "node register", "node promote", "node drain",
-          "node undrain", "node remove", "node locate", "member replace", "node start",
+          "node undrain", "node remove", "node locate", "node start",
           "node stop", "node restart", "leader transfer", "system update", "system back",
-          "system restart", "kv put", "kv del", "kv cas", "kv incr", "kv expire", "kv keep",
+          "system restart", "kv put", "kv del", "kv cas", "kv incr", "kv expire",
           "kv persist", "kv txn", "kv import", "backups restore", "redis", "keys install",
           "keys set", "keys rotate", "keys retire", "keys export", "client add", "client grant",
           "client revoke", "client rotate", "client retire", "client remove", "provision",
-          "record-deletion", "system recovery-key", "system rotate-recovery-key"}
+          "app create", "record-deletion", "system recovery-key", "system rotate-recovery-key"}
 HERE = {"hosted export", "bench report",
         "lock", "elect campaign",
         "lab up", "lab down", "lab status", "lab kill", "lab start", "lab add", "lab fault",
@@ -99,7 +99,7 @@ def table(lab):
     commands = json.loads(lab.ctl("--dump-commands", code=0).out)["commands"]
     played = play(lab)
     for c in commands:
-        path, effect = c.get("alias_of", c["path"]), c["effect"]
+        path, effect = c["path"], c["effect"]
         wanted = {"looks": LOOK, "changes": CHANGE, "here": HERE}
         expect(path in wanted.get(effect, ()), f"'{path}' is for whom? The table says {effect}")
         words = c["path"].split() + ["node1", "10.77.0.9"][:c["argument_min"]]
@@ -114,7 +114,8 @@ def table(lab):
             refused(answer, "CAIRN-0909", 2)  # this is no appliance
             expect(b"cairnctl status" in answer.err, "the hint names the node's status command")
         elif path == "backups export":
-            expect(raw(lab, VIEWER, "backup", "-").out.startswith(b"CAIRNBAK"), "a viewer may copy")
+            expect(raw(lab, VIEWER, "backups", "export", "-").out.startswith(b"CAIRNBAK"),
+                   "a viewer may copy")
             refused(raw(lab, VIEWER, *path.split(), "/tmp/x"), "CAIRN-0904", 2)
         elif path == "support":
             expect(b"======== " in raw(lab, VIEWER, path, "-").out, "a viewer may pack it")
@@ -131,18 +132,18 @@ def table(lab):
         elif not path.startswith(("kv", "cluster verify")):  # these need real nodes: on_record
             expect(raw(lab, VIEWER, *words).code == 0, f"a viewer may ask for {path}")
     expect(played.posts == [], f"a viewer has changed something: {played.posts}")
-    raw(lab, OPERATOR, "member", "remove", "--yes", "--no-wait", "node1")
-    expect(played.posts[0] == {"by": "otto@laptop", "text": "member remove node1 --yes --no-wait"}
+    raw(lab, OPERATOR, "node", "remove", "--yes", "--no-wait", "node1")
+    expect(played.posts[0] == {"by": "otto@laptop", "text": "node remove node1 --yes --no-wait"}
            and played.posts[1]["verb"] == "remove", f"on record before it is done: {played.posts}")
     for played.kept in False, True:  # a power cut leaves no change that nobody has made
         played.posts.clear()
-        answer = raw(lab, OPERATOR, "member", "remove", "--yes", "--no-wait", "node1")
+        answer = raw(lab, OPERATOR, "node", "remove", "--yes", "--no-wait", "node1")
         if not played.kept:
             refused(answer, "CAIRN-0908", 6)
         expect(["verb" in post for post in played.posts] == [False, True][:1 + played.kept],
                f"the record is kept: {played.kept}, and then {played.posts}")
     played.close()
-    refused(raw(lab, OPERATOR, "member", "remove", "--yes", "node1"), "CAIRN-0908", 6)
+    refused(raw(lab, OPERATOR, "node", "remove", "--yes", "node1"), "CAIRN-0908", 6)
     refused(raw(lab, OPERATOR, "provision", "keys"), "CAIRN-0908", 6)
     refused(raw(lab, OPERATOR, "provision"), "CAIRN-0920", 2)
     del lab.env["CAIRN_SOCKET"]

@@ -78,11 +78,11 @@ def users(lab):
         until(lambda: lab.ctl("redis", "--", "acl", *words).code == 0, 30, f"ACL {words}")
 
     def named(option):
-        done = lab.ctl("restore", option, lab.path("backup"), code=0)
+        done = lab.ctl("backups", "restore", option, lab.path("backup"), code=0)
         return re.findall(r"Redis user '(\w+)'", done.err)
 
     acl("setuser", "shop", "on", ">secret")
-    lab.ctl("backup", lab.path("backup"), code=0)
+    lab.ctl("backups", "export", lab.path("backup"), code=0)
     expect(named("--missing") == [], "identical users need no warning")
     acl("deluser", "shop")
     acl("setuser", "admin", "on", ">other")
@@ -91,9 +91,9 @@ def users(lab):
 
 
 def backup_age(lab):
-    expect(lab.ctl("backup", lab.path("absent", "file")).code != 0, "the backup fails")
+    expect(lab.ctl("backups", "export", lab.path("absent", "file")).code != 0, "the backup fails")
     expect(lab.metric("cairn_backup_age_seconds") is None, "a failed backup does not count")
-    lab.ctl("backup", lab.path("first"), code=0)
+    lab.ctl("backups", "export", lab.path("first"), code=0)
     lab.ctl("lab", "kill", 0, "--only", "daemon", code=0)
     lab.ctl("lab", "start", 0, code=0)
     expect(lab.metric("cairn_backup_age_seconds") < 300, "the age survives a restart of cairnd")
@@ -101,10 +101,10 @@ def backup_age(lab):
 
 def shrunk(lab):
     lab.ctl("lab", "kill", 2, code=0)
-    lab.ctl("member", "remove", 2, "--yes", code=0)
+    lab.ctl("node", "remove", 2, "--yes", code=0)
     lab.await_word("HEALTHY", seconds=60)
     expect("CAIRN-0148" not in lab.ctl("health").err, "two replicas remain")
-    lab.ctl("member", "remove", 1, "--yes", "--force", code=0)
+    lab.ctl("node", "remove", 1, "--yes", "--force", code=0)
     until(lambda: "CAIRN-0148" in lab.ctl("health").err and
           lab.metric("cairn_cluster_single_replica") == 1, 30, "one replica is reported")
 

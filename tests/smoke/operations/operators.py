@@ -113,10 +113,10 @@ def options_first(lab):
     played = play(lab)
     for wait in ("-5s", "99999999999999999999d", "5", ""):
         for words in (("drain", 2), ("undrain", 2), ("promote", 2), ("remove", 2, "--yes"),
-                      ("add", "x", "--address", "10.77.0.9"),
-                      ("replace", 2, "x", "--address", "10.77.0.9", "--yes")):
-            lab.error("CAIRN-0706", 2, "member", *words, f"--wait={wait}")
-            lab.error("CAIRN-0706", 2, "member", *words, f"--timeout={wait}")
+                      ("register", "x", "--address", "10.77.0.9"),
+                      ("register", "x", "--replaces", 2, "--address", "10.77.0.9", "--yes")):
+            lab.error("CAIRN-0706", 2, "node", *words, f"--wait={wait}")
+            lab.error("CAIRN-0706", 2, "node", *words, f"--timeout={wait}")
         lab.error("CAIRN-0706", 2, "leader", "transfer", 1, f"--wait={wait}")
         lab.error("CAIRN-0706", 2, "cluster", "copies", 2, f"--wait={wait}")
     expect(played.posts == [], f"nothing was asked: {played.posts}")
@@ -126,11 +126,11 @@ def options_first(lab):
 def only_agreed_on(lab):
     """--no-wait knows that a change was agreed on, and no more."""
     played = play(lab)
-    for words in (("drain", 2), ("add", "x", "--address", "10.77.0.9"),
-                  ("replace", 1, "x", "--address", "10.77.0.9", "--yes")):
-        result = lab.ctl("member", *words, "--no-wait", code=0)
+    for words in (("drain", 2), ("register", "x", "--address", "10.77.0.9"),
+                  ("register", "x", "--replaces", 1, "--address", "10.77.0.9", "--yes")):
+        result = lab.ctl("node", *words, "--no-wait", code=0)
         expect("committed, " in result.err, f"no more is known: {result}")
-        result = lab.ctl("member", *words, "--no-wait", "-o", "json", code=0)
+        result = lab.ctl("node", *words, "--no-wait", "-o", "json", code=0)
         expect(result.json()["done"] == "agreed on", f"no more is known: {result}")
     expect(len(played.posts) == 6, f"{played.posts}")
     played.close()
@@ -151,7 +151,7 @@ def countermanded(lab):
             p.members[2] = member(2)
 
     played.story = story
-    result = lab.error("CAIRN-0610", 5, "member", "drain", 2, "--wait", "100s")
+    result = lab.error("CAIRN-0610", 5, "node", "drain", 2, "--wait", "100s")
     expect("node2" in result.err and played.looks >= 5, f"{played.looks} {result}")
     played.close()
 
@@ -163,7 +163,7 @@ def countermanded(lab):
         p.revision = 6 + (p.looks > 2)
 
     played.story = again
-    lab.error("CAIRN-0610", 5, "member", "undrain", 2, "--wait", "100s")
+    lab.error("CAIRN-0610", 5, "node", "undrain", 2, "--wait", "100s")
     played.close()
 
     played = play(lab)
@@ -173,7 +173,7 @@ def countermanded(lab):
         p.revision = 6 + (p.looks > 2)
 
     played.story = kept
-    lab.error("CAIRN-0610", 5, "member", "remove", 2, "--yes", "--wait", "100s")
+    lab.error("CAIRN-0610", 5, "node", "remove", 2, "--yes", "--wait", "100s")
     played.close()
 
     for last in ("gone", "LEAVING"):
@@ -186,7 +186,7 @@ def countermanded(lab):
                 p.members = p.members[:3] + [member(3, last, "out")] * (last != "gone")
 
         played.story = remove
-        lab.error("CAIRN-0610", 5, "member", "add", "node3", "--address", "10.77.0.4", "--wait",
+        lab.error("CAIRN-0610", 5, "node", "register", "node3", "--address", "10.77.0.4", "--wait",
                   "100s")
         played.close()
 
@@ -199,7 +199,7 @@ def add_names_the_engine(lab):
         p.members = [member(n) for n in range(3)] + [member(3, "DEAD", "out")]
 
     played.story = silent
-    result = lab.ctl("member", "add", "node3", "--address", "10.77.0.4", "--wait", "5s", code=1)
+    result = lab.ctl("node", "register", "node3", "--address", "10.77.0.4", "--wait", "5s", code=1)
     expect("--join --engine raft" in result.err, f"the hint: {result}")
     played.close()
 
@@ -208,7 +208,7 @@ def witness_stays(lab):
     """A witness has nothing to drain: that is said, and nothing is asked."""
     played = play(lab)
     played.members[2] = member(2, "VOTING", "witness")
-    result = lab.error("CAIRN-0320", 2, "member", "drain", 2)
+    result = lab.error("CAIRN-0320", 2, "node", "drain", 2)
     expect("is a witness" in result.err and "node remove" in result.err, f"{result}")
     expect(played.posts == [], f"nothing was asked: {played.posts}")
     played.close()
@@ -219,8 +219,9 @@ def no_host(lab):
     played = play(lab)
     for address in ("0.0.0.0", "0.1.2.3", "127.0.0.1", "224.0.0.1", "239.1.2.3", "255.255.255.255",
                     "240.0.0.1"):
-        lab.error("CAIRN-0608", 2, "member", "add", "x", "--address", address)
-        lab.error("CAIRN-0608", 2, "member", "replace", 2, "x", "--address", address, "--yes")
+        lab.error("CAIRN-0608", 2, "node", "register", "x", "--address", address)
+        lab.error("CAIRN-0608", 2, "node", "register", "x", "--replaces", 2, "--address", address,
+                  "--yes")
     expect(played.posts == [], f"nothing was asked: {played.posts}")
     played.close()
 
@@ -228,13 +229,14 @@ def no_host(lab):
 def taken_number(lab):
     """A number that a lost disk still has: the cure that is told is one that works."""
     played = play(lab)
-    for words in (("add", "x", "--id", 2), ("replace", 2, "x", "--id", 2, "--yes")):
-        result = lab.error("CAIRN-0315", 5, "member", *words, "--address", "10.77.0.9")
+    for words in (("register", "x", "--id", 2), ("register", "x", "--replaces", 2, "--id", 2,
+                                                 "--yes")):
+        result = lab.error("CAIRN-0315", 5, "node", *words, "--address", "10.77.0.9")
         expect("cairnctl node remove 2" in result.err, f"what comes first is told: {result}")
-    result = lab.error("CAIRN-0315", 5, "member", "add", "x", "--address", "10.77.0.2")
+    result = lab.error("CAIRN-0315", 5, "node", "register", "x", "--address", "10.77.0.2")
     expect("node1" in result.err, f"whose it is: {result}")
     expect(played.posts == [], f"nothing was asked: {played.posts}")
-    result = lab.ctl("member", "add", "x", "--address", "10.77.0.9", "--no-wait", code=0)
+    result = lab.ctl("node", "register", "x", "--address", "10.77.0.9", "--no-wait", code=0)
     played.close()
 
 
@@ -314,7 +316,7 @@ def deaf_daemons(lab):
         deaf.append(socket.socket(socket.AF_UNIX))
         deaf[-1].bind(path)
         deaf[-1].listen(16)
-    for words, code in ((("health",), 8), (("member", "list"), 0), (("events",), 0)):
+    for words, code in ((("health",), 8), (("node", "list"), 0), (("events",), 0)):
         began = time.monotonic()
         lab.ctl(*words, code=code)
         took = time.monotonic() - began

@@ -84,9 +84,9 @@ def alike(lab):
         f.write("known\nunknown\n")
     with open(lab.path("windows"), "w") as f:
         f.write("a\t1\r\nb\t2\r\n")
-    for line in ("health", "member list", "cluster verify", "kv get known", "kv get unknown",
+    for line in ("health", "node list", "cluster verify", "kv get known", "kv get unknown",
                  "kv get known -o json", "kv put known", "status --nonsense",
-                 "kv get known --timeout 5", "member remove node1",
+                 "kv get known --timeout 5", "node remove node1",
                  f"kv export --keys {lab.path('keys')}", "kv export",
                  f"kv import {lab.path('windows')}", f"kv import {lab.path('none')}",
                  f"kv import {lab.tmp}", "kv import /dev/null --format odd", "kv put --help"):
@@ -187,7 +187,8 @@ def ends(lab):
     expect(child.wait(30) == -signal.SIGINT, f"Ctrl-C of what does not catch it: {child}")
     for name in ("large0", "large1"):
         lab.ctl("kv", "put", name, "-", data="x" * 200000, code=0)
-    child = lab.spawn("--host", "there", "backup", "-", "--rate", "20KiB", stdout=subprocess.PIPE,
+    child = lab.spawn("--host", "there", "backups", "export", "-", "--rate", "20KiB",
+                      stdout=subprocess.PIPE,
                       stderr=subprocess.PIPE)
     child.stdout.read(1)  # one of them is there
     child.send_signal(signal.SIGINT)
@@ -240,7 +241,7 @@ def terminal(lab, *args, typed=b""):
 
 
 def same_table(lab):
-    here, there = terminal(lab, "member", "list"), terminal(lab, "--host", "there", "member",
+    here, there = terminal(lab, "node", "list"), terminal(lab, "--host", "there", "node",
                                                             "list")
     expect(steady(here[1]) == steady(there[1]) and "\t" not in there[1], f"{here}\n{there}")
 

@@ -186,9 +186,9 @@ def unavailable(lab):
     expect(dataplanes(lab) == pids, "a node restarted while another was down")
     lab.ctl("node", "start", 2, code=0)
     lab.serving()
-    lab.ctl("member", "drain", 1, code=0)
+    lab.ctl("node", "drain", 1, code=0)
     lab.ctl("config", "set", "storage.scrub_hours=5", "--node", 1, code=0)
-    lab.ctl("member", "undrain", 1, code=0)
+    lab.ctl("node", "undrain", 1, code=0)
     lab.ctl("config", "set", "storage.scrub_hours=5", code=0)
     expect(values(lab, "storage.scrub_hours") == [5] * 3, "not in effect")
 

@@ -130,11 +130,6 @@ def check_help(desk):
     groups = {c["path"].split()[0] for c in desk.table if " " in c["path"]}
     for text in overview, *(desk.ctl("help", group, code=0).out for group in groups):
         expect(max(map(len, text.splitlines())) <= 80, f"wider than 80 columns: {text}")
-    older = "|".join(["member", *(c["path"] for c in desk.table if "alias_of" in c)])
-    found = subprocess.run(
-        ["grep", "-rnIE", f"cairnctl ({older})\\b", "--exclude=CHANGELOG.md", "docs", "mgmt"],
-        cwd=Path(__file__).resolve().parents[3], capture_output=True, text=True, check=False)
-    expect(found.returncode == 1, f"advice with an older spelling:\n{found.stdout}{found.stderr}")
 
 
 def check_no_target(desk):
@@ -146,8 +141,7 @@ def check_no_target(desk):
 
 def check_ambiguous(desk, first, second, **env):
     for command in desk.commands:
-        harmless = (command["effect"] == "looks" or
-                    command.get("alias_of", command["path"]) in HARMLESS)
+        harmless = command["effect"] == "looks" or command["path"] in HARMLESS
         with desk.running(words_of(command), env) as child:
             line = child.stderr.readline()
             expect(first in line and second in line and (
@@ -242,14 +236,14 @@ def check_rehearsal(desk, production):
     """A lab for a backup has the cluster ID of production, and is still another cluster."""
     env = {"CAIRN_ENDPOINTS": "gw:" + production["gateway"][0]}
     desk.ctl("context", "use", "production", code=0)
-    desk.ctl("backup", desk.path("monday"), env=env, code=0)
+    desk.ctl("backups", "export", desk.path("monday"), env=env, code=0)
     desk.ctl("lab", "kill", "all", "--dir", production["dir"], code=0)  # frees its listeners
     with desk.cluster(DEFAULT_LAB, "--for-backup", desk.path("monday")):
         check_ambiguous(desk, "the lab in", "'production'")
         check_overridden(desk, "the lab in")
         desk.error("CAIRN-0530", 2, "backups", "take", desk.tmp, "--keep", 1)
-        desk.error("CAIRN-0530", 6, "restore", desk.path("monday"), env=env)
-        desk.ctl("restore", desk.path("monday"), "--context", "lab", env=env, code=0)
+        desk.error("CAIRN-0530", 6, "backups", "restore", desk.path("monday"), env=env)
+        desk.ctl("backups", "restore", desk.path("monday"), "--context", "lab", env=env, code=0)
         for typed, code, found in (b"no\n", 2, 0), (b"yes\n", 0, 3):
             expect(on_terminal(desk, typed, "kv", "del", "key")[0] == code, f"typed {typed}")
             desk.ctl("kv", "get", "key", code=found)

@@ -58,8 +58,8 @@ def crash_and_damage(lab):
     output = lab.ctl("health", code=1).err
     expect("cairnutil inspect REPORT ..." in output, f"health suggests no fix: {output}")
     expect("CAIRN-0204" in output, f"node 2 does not report its damage: {output}")
-    lab.ctl("member", "remove", BAD_LOG, "--yes", "--timeout", "1s", code=7)
-    again = lab.error("CAIRN-0315", 5, "member", "add", "node1", "--id", BAD_LOG, "--address",
+    lab.ctl("node", "remove", BAD_LOG, "--yes", "--timeout", "1s", code=7)
+    again = lab.error("CAIRN-0315", 5, "node", "register", "node1", "--id", BAD_LOG, "--address",
                       "10.77.0.2").err
     expect("cairnctl node remove" in again, f"the error must suggest removing the node: {again}")
     lab.ctl("lab", "kill", "all", code=0)
@@ -118,7 +118,7 @@ def test(build, _):
             lab.ctl("cluster", "init", "--join", "--engine", ENGINE, "--config", config(lab, node),
                     code=0)
             lab.ctl("lab", "start", node, code=0)
-            lab.ctl("member", "add", f"node{node}", "--id", node, "--address",
+            lab.ctl("node", "register", f"node{node}", "--id", node, "--address",
                     f"10.77.0.{node + 1}", code=0)
             until(lambda: has_all(lab, node), 30, f"node {node} catches up")
         lab.serving()

@@ -288,7 +288,7 @@ def discard_old_data(operator):
 
 def backup_left(operator):
     write(operator, "kept")
-    operator.run("ssh root@node0 cairnctl backup - > monday")
+    operator.run("ssh root@node0 cairnctl backups export - > monday")
     operator.lab.ctl("lab", "kill", "all", code=0)
     lose(operator.lab, 0, 1, 2)
     operator.leads_to("Restoring onto the same nodes")
@@ -333,7 +333,7 @@ def drained(build):
         operator = Operator(lab, range(3))
         write(operator, "first")
         lab.ctl("cluster", "copies", 1, "--yes", code=0)
-        lab.ctl("member", "drain", 0, "--force", "--yes", code=0)
+        lab.ctl("node", "drain", 0, "--force", "--yes", code=0)
         lab.ctl("kv", "put", "key0", "newest", code=0)
         lab.ctl("lab", "kill", 1, code=0)
         lose(lab, 1)

@@ -124,7 +124,7 @@ def keep_old_data(lab, read):
     for node in (1, 2):
         reformat(lab, node, "--join")
         lab.ctl("lab", "start", node, code=0)
-        lab.ctl("member", "add", f"node{node}", "--address", f"10.77.0.{node + 1}", "--id", node,
+        lab.ctl("node", "register", f"node{node}", "--address", f"10.77.0.{node + 1}", "--id", node,
                 code=0)
     lab.serving()
     check_keys(lab, 2)

@@ -167,7 +167,7 @@ def marks_outlive_the_flag(lab):
     start(lab, STALE)
     until(lambda: lab.ctl("kv", "put", "k", "v").code == 0, 60, "the local credential is served")
     expect_no_confirmation(lab)
-    lab.ctl("member", "remove", 0, "--yes", *lab.socket(1), code=0)
+    lab.ctl("node", "remove", 0, "--yes", *lab.socket(1), code=0)
     expect_service(lab, (1, STALE))
 
 

@@ -220,7 +220,7 @@ def test(build, _):
         lab.ctl("cluster", "init", "--config", os.path.join(lab.dir, "node2", "node.toml"),
                 "--engine", ENGINE, "--join", code=0)
         lab.ctl("lab", "start", 2, code=0)
-        lab.ctl("member", "add", "node2", "--address", "10.77.0.3", "--id", 2, code=0)
+        lab.ctl("node", "register", "node2", "--address", "10.77.0.3", "--id", 2, code=0)
         until(lambda: lab.state(2) == "SERVING" and has_all(lab, 2), 30, "node 2 catches up")
 
 

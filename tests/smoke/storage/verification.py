@@ -101,11 +101,11 @@ def rebuild(lab, node):
     lab.ctl("lab", "kill", node, code=0)
     for path in logs(lab, node):
         shutil.move(path, lab.path(os.path.basename(path)))
-    until(lambda: lab.ctl("member", "remove", node, "--yes").code == 0, 30, "member remove")
+    until(lambda: lab.ctl("node", "remove", node, "--yes").code == 0, 30, "node remove")
     lab.ctl("cluster", "init", "--join", "--engine", ENGINE, "--config",
             node_file(lab, node, "node.toml"), code=0)
     lab.ctl("lab", "start", node, code=0)
-    lab.ctl("member", "add", f"node{node}", "--address", f"10.77.0.{node + 1}", "--id", node,
+    lab.ctl("node", "register", f"node{node}", "--address", f"10.77.0.{node + 1}", "--id", node,
             code=0)
 
 

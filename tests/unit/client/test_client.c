@@ -508,7 +508,7 @@ static void test_persist(void **state)
 	c = connect_to(&s, 1, "gw:", 60 * NS_PER_S);
 	assert_int_equal(pthread_create(&thread, NULL, server_thread, &s), 0);
 	assert_int_equal(cairn_persist(c, cairn_text("a"), &r), CAIRN_OK);
-	assert_int_equal(cairn_keep(c, cairn_text("b"), &r), CAIRN_OK);
+	assert_int_equal(cairn_persist(c, cairn_text("b"), &r), CAIRN_OK);
 	server_stop(&s, thread);
 	/* The test server stores each EDIT verbatim. Both must clear only the TTL. */
 	for (uint32_t i = 0; i < 2; i++) {
