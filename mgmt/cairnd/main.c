@@ -203,8 +203,6 @@ static int check_machine(const struct config *c, const char *file)
 	} else {
 		if (config_machine_lacks_port(c, file, &problem))
 			print_problem(&problem);
-		if (config_machine_cuts_off_host(c, file, &problem))
-			print_problem(&problem);
 		if (config_machine_lacks_memory(c, file, &problem))
 			print_problem(&problem);
 	}

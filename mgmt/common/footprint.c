@@ -39,10 +39,10 @@ void footprint_set_tables(struct worker_config *w)
 }
 
 struct store_config footprint_store(const struct config *c, const struct superblock *sb,
-				    uint32_t parts, uint32_t worker)
+				    uint32_t worker)
 {
 	uint32_t shards = worker_share_shards(sb->shard_count, (uint32_t)c->cpu_workers, worker);
-	struct store_config store = worker_share_store(c, parts, worker);
+	struct store_config store = worker_share_store(c, sb->shard_count, worker);
 
 	if (sb->flags & SUPERBLOCK_WITNESS)
 		return (struct store_config) { .keys_max = WITNESS_KEYS,
@@ -60,7 +60,7 @@ static void add_worker(struct footprint *f, const struct config *c, const struct
 	static struct view_board board;
 	const struct key_board keys = { .cipher = crypto_fastest() };
 	struct worker_config w = {
-		.store = footprint_store(c, sb, sb->shard_count, index),
+		.store = footprint_store(c, sb, index),
 		.spill = footprint_spill(c, c->storage_wal_bytes),
 		.worker_index = index,
 		.worker_count = (uint16_t)c->cpu_workers,

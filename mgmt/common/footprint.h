@@ -29,9 +29,9 @@ struct footprint footprint_of(const struct config *c);
 /* Like footprint_of, but prefers what this machine's data directory was formatted with. */
 struct footprint footprint_of_local(const struct config *c);
 
-/* Returns the size of a worker's store, if [memory] is divided into `parts` equal parts. */
+/* Returns the size of a worker's store, which has its shards' share of [memory]. */
 struct store_config footprint_store(const struct config *c, const struct superblock *sb,
-				    uint32_t parts, uint32_t worker);
+				    uint32_t worker);
 
 /* Returns the sizes of the spill file and its cache, for a worker whose log has this size. */
 static inline struct spill_config footprint_spill(const struct config *c, uint64_t log_bytes)

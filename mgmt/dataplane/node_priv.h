@@ -91,7 +91,6 @@ struct node {
 	struct space_share space[WORKERS_MAX];
 	struct membership_state first; /* of founding nodes */
 	uint64_t locked_ns;	       /* no earlier process of this node has run since then */
-	bool has_equal_stores;	       /* see node_memory_equalize */
 	bool spills;		       /* see node_spill_prepare */
 	bool net_started;
 	atomic_bool memory_huge; /* any worker may clear it */
@@ -249,12 +248,8 @@ void node_memory_divide(struct node *node);
 /* Returns the size of the worker's store. */
 struct store_config node_memory_store(const struct node_worker *w);
 
-/*
- * Call if the worker's log does not fit its store. Releases before 0.4.0 gave each worker the same
- * memory. If that is more than this worker has, returns -ERESTART, and the next start divides
- * memory as they did. Otherwise returns 0.
- */
-int node_memory_equalize(const struct node_worker *w);
+/* Reports in w->problem that the worker's log does not fit its store. Returns -EINVAL. */
+int node_memory_fail_store(struct node_worker *w);
 
 /*
  * Returns zeroed memory for worker_init, and sets config->on_growth. It uses what remains of the

@@ -311,6 +311,18 @@ static void check_key_file(const struct upgrade_node *n)
 				   "upgrade, run: cairnctl config set cluster.keys=none");
 }
 
+static void check_uneven_workers(const struct upgrade_node *n)
+{
+	uint64_t shards = ask_number(json_object_get(n->status, CTL_FIELD_SHARDS), "count");
+	uint64_t workers = ask_number(json_object_get(n->status, CTL_FIELD_DATAPLANE), "workers");
+
+	if (workers != 0 && shards % workers != 0)
+		upgrade_report_add(n, UPGRADE_MAY_BREAK,
+				   "a node that has logged store_uneven will not start",
+				   "if its service log has that event, raise memory.keys_max and "
+				   "memory.value_bytes until it no longer appears");
+}
+
 /* ---- the table ------------------------------------------------------------------------------- */
 
 static const struct {
@@ -321,7 +333,7 @@ static const struct {
 	{ "0.8", check_loopback_passwords },  { "0.8", check_script_users },
 	{ "0.8", check_confined_users },      { "0.8", check_announced_hosts },
 	{ "0.8", check_latest_backup },	      { "0.8", check_key_file },
-	{ "0.8", check_unscheduled_backups },
+	{ "0.8", check_unscheduled_backups }, { "0.8", check_uneven_workers },
 };
 
 void upgrade_checks_run(const struct upgrade_node *n)

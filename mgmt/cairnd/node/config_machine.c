@@ -371,18 +371,12 @@ static int check_keys(const struct config_check *k)
 	return k->c->cluster_keys[0] ? key_file_load(k->c->cluster_keys, &keys, k->p) : 0;
 }
 
-/* Releases before 0.6.0 accepted such a configuration, and the node starts with it. */
-static int check_new_host_addresses(const struct config_check *k)
-{
-	return has_run(k->c) ? 0 : check_host_addresses(k);
-}
-
 int config_machine(const struct config *c, const char *name, struct problem *p)
 {
 	static const config_rule rules[] = {
 		check_keys,   check_data,	  check_owner,	     check_runtime,
 		check_socket, check_port,	  check_extra_ports, check_cores,
-		check_memory, check_memory_limit, check_room,	     check_new_host_addresses,
+		check_memory, check_memory_limit, check_room,	     check_host_addresses,
 	};
 	return config_check_all(&(struct config_check) { c, name, p }, rules, ARRAY_LEN(rules));
 }

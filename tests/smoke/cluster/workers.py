@@ -92,7 +92,7 @@ def stored(lab, node):
 
 
 def memory_follows_shards(lab):
-    """Three workers for four shards hold as much as one, and skewed data of 0.3.0 still opens."""
+    """Three workers for four shards hold as much as one. For skewed data, the error has the fix."""
     lab.up("--shards", 4, "--keys", 8000, "--wal-bytes", "16MiB")
     lab.ctl("kv", "import", "-", data="".join(f"key{i}\tv\n" for i in range(5200)), code=0)
     change(lab, 1, 3)
@@ -105,13 +105,17 @@ def memory_follows_shards(lab):
     lab.ctl("kv", "import", "-", data="".join(f"{{c}}{i}\tv\n" for i in range(24500)), code=0)
     lab.ctl("lab", "kill", 1, code=0)
     set_workers(lab, 1, 3)
+    lab.ctl("lab", "start", 1, code=1)
+    advice = re.search(r"keys_max to at least (\d+)", Path(lab.dir, "node1/cairnd.log").read_text())
+    expect(advice, "the node names the size that suffices")
+    lab.ctl("lab", "kill", 1)
+    config = Path(lab.dir, "node1/node.toml")
+    config.write_text(re.sub(r"keys_max = \d+", f"keys_max = {advice[1]}", config.read_text()))
     lab.ctl("lab", "start", 1, code=0)
     lab.serving()
-    with open(os.path.join(lab.dir, "node1", "cairnd.log")) as f:
-        expect("store_uneven" in f.read(), "the node reports the old division")
     expect(len(everything(lab, 1)) == 24500, "the node has every key")
 
-    # With four workers, neither division fits. The node must keep its logs as they are.
+    # With four workers, the data does not fit either. The node must keep its logs as they are.
     lab.ctl("lab", "kill", 0, code=0)
     set_workers(lab, 0, 4)
     lab.ctl("lab", "start", 0, code=1)
