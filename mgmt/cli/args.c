@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "mgmt/cli/catalog.h"
+#include "mgmt/common/edit_distance.h"
 #include "mgmt/common/size.h"
 #include "replication/core/base.h"
 
@@ -20,29 +21,6 @@ static const struct ctl_option common_options[] = {
 	{ 0 },
 };
 
-/* Edit distance, for suggestions; words here are short. */
-static unsigned distance(const char *a, const char *b)
-{
-	unsigned row[64], left, up, cost;
-	size_t a_len = strlen(a), b_len = strlen(b);
-
-	if (a_len >= ARRAY_LEN(row) || b_len >= ARRAY_LEN(row))
-		return 100;
-	for (size_t j = 0; j <= b_len; j++)
-		row[j] = (unsigned)j;
-	for (size_t i = 1; i <= a_len; i++) {
-		left = (unsigned)i;
-		for (size_t j = 1; j <= b_len; j++) {
-			cost = row[j - 1] + (a[i - 1] != b[j - 1]);
-			up = row[j] + 1 < left + 1 ? row[j] + 1 : left + 1;
-			row[j - 1] = left;
-			left = cost < up ? cost : up;
-		}
-		row[b_len] = left;
-	}
-	return row[b_len];
-}
-
 static const char *nearest_option(const struct ctl_command *command, const char *name)
 {
 	const struct ctl_option *lists[] = { command ? command->options : NULL, common_options };
@@ -51,7 +29,7 @@ static const char *nearest_option(const struct ctl_command *command, const char 
 
 	for (size_t l = 0; l < ARRAY_LEN(lists); l++) {
 		for (const struct ctl_option *o = lists[l]; o && o->name; o++) {
-			d = distance(name, o->name);
+			d = edit_distance(name, o->name);
 			if (d < best_distance) {
 				best_distance = d;
 				best = o->name;
@@ -67,7 +45,7 @@ static const char *nearest_command(const struct ctl_command *table, const char *
 	unsigned best_distance = 4, d;
 
 	for (; table->path; table++) {
-		d = distance(path, table->path);
+		d = edit_distance(path, table->path);
 		if (d < best_distance && !catalog_is_hidden(table->path)) {
 			best_distance = d;
 			best = table->path;

@@ -15,6 +15,7 @@
 #include "mgmt/common/config_timers.h"
 
 #include "mgmt/common/ctl_proto.h"
+#include "mgmt/common/edit_distance.h"
 #include "mgmt/common/size.h"
 
 /* One parse: where we are in the file and what has been seen. */
@@ -41,36 +42,10 @@ __attribute__((format(printf, 4, 5))) static int fail(struct parse *s, enum prob
 	return problem_set(s->p, id, "%s:%u:%u: %s", s->file, pos.line, pos.column, what);
 }
 
-static uint32_t least(uint32_t a, uint32_t b, uint32_t c)
-{
-	uint32_t m = a < b ? a : b;
-
-	return m < c ? m : c;
-}
-
-/* Levenshtein distance, two rows; names are short. */
-static uint32_t distance(const char *a, const char *b)
-{
-	uint32_t row[TOML_NAME_BYTES_MAX + 1], n = (uint32_t)strlen(b);
-
-	for (uint32_t j = 0; j <= n; j++)
-		row[j] = j;
-	for (uint32_t i = 0; a[i]; i++) {
-		uint32_t diagonal = row[0];
-		row[0] = i + 1;
-		for (uint32_t j = 0; j < n; j++) {
-			uint32_t above = row[j + 1];
-			row[j + 1] = least(above + 1, row[j] + 1, diagonal + (a[i] != b[j]));
-			diagonal = above;
-		}
-	}
-	return row[n];
-}
-
 /* Remembers the candidate nearest to name, if it is near enough to be meant. */
 static void suggest(const char *name, const char *candidate, uint32_t *best, const char **ret)
 {
-	uint32_t d = distance(name, candidate);
+	uint32_t d = edit_distance(name, candidate);
 
 	if (d < *best && d <= 1 + (uint32_t)strlen(candidate) / 3) {
 		*best = d;

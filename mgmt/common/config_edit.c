@@ -10,6 +10,7 @@
 #include "mgmt/common/config_removed.h"
 #include "mgmt/common/config_timers.h"
 #include "mgmt/os/quote.h"
+#include "mgmt/os/saved_text.h"
 
 #define LITERAL_BYTES (2 * TOML_STRING_BYTES_MAX + 8)
 #define LINES_BYTES   (LITERAL_BYTES + 256)
@@ -140,7 +141,7 @@ static size_t next_line(const char *text, size_t at)
 
 static size_t offset_of(const char *text, struct toml_pos pos)
 {
-	size_t at = strncmp(text, "\xef\xbb\xbf", 3) == 0 ? 3 : 0;
+	size_t at = saved_text_mark_bytes(text);
 
 	for (uint32_t line = 1; line < pos.line; line++)
 		at = next_line(text, at);

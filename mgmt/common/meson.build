@@ -10,5 +10,5 @@ mgmt_sources += files('announce.c', 'config.c', 'config_check.c', 'config_edit.c
   'terminal_text.c', 'toml.c', 'version_set.c', 'wal_scan.c')
 mgmt_sources += files('backup_clock.c', 'deletion_event.c', 'feedback.c', 'pages.c', 'topology.c',
   'footprint.c', '../../dataplane/port/hugepage.c', '../../dataplane/port/netdev_plan.c')
-mgmt_sources += files('log_fields.c', 'log_queue.c')
+mgmt_sources += files('edit_distance.c', 'log_fields.c', 'log_queue.c')
 mgmt_sources += files('gateway_table.c', 'host_routes.c', 'service_address.c', 'service_link.c')

@@ -7,12 +7,13 @@
 #include <string.h>
 
 #include "mgmt/common/escape.h"
+#include "mgmt/os/saved_text.h"
 
 void toml_init(struct toml_reader *r, const char *text, size_t bytes)
 {
 	*r = (struct toml_reader) { .text = text, .bytes = bytes, .line = 1 };
-	if (bytes >= 3 && memcmp(text, "\xef\xbb\xbf", 3) == 0)
-		r->offset = r->line_start = 3;
+	if (bytes >= SAVED_TEXT_MARK_BYTES)
+		r->offset = r->line_start = saved_text_mark_bytes(text);
 }
 
 const char *toml_type_name(enum toml_type type)

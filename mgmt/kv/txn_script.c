@@ -4,11 +4,11 @@
 #include "mgmt/cli/args.h"
 #include "mgmt/formats/kv_text.h"
 #include "mgmt/kv/lease/lease_id.h"
+#include "mgmt/os/saved_text.h"
 #include "replication/core/number.h"
 
 #define WORDS_MAX 6u
 #define BLANKS	  " \t"
-#define BOM	  "\xef\xbb\xbf"
 
 /* The words of one line, each followed by a NUL. */
 struct line {
@@ -244,7 +244,7 @@ bool txn_script_parse(struct txn_script *script, char *text, size_t bytes)
 					  .then_ops = script->then_ops,
 					  .else_ops = script->else_ops };
 	script->lease = 0;
-	text += strncmp(text, BOM, strlen(BOM)) == 0 ? strlen(BOM) : 0;
+	text += saved_text_mark_bytes(text);
 	for (script->line = 1; text < end; script->line++) {
 		char *line_end = text + strcspn(text, "\r\n");
 		bool crlf = line_end[0] == '\r' && line_end[1] == '\n';

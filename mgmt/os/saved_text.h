@@ -6,7 +6,12 @@
 #include <stdbool.h>
 #include <stddef.h>
 
-/* Returns the length of the UTF-8 byte order mark at the start of the text, or 0. */
+#define SAVED_TEXT_MARK_BYTES 3u
+
+/*
+ * Returns the length of the UTF-8 byte order mark at the start of the text, or 0. A text of at
+ * least SAVED_TEXT_MARK_BYTES needs no NUL.
+ */
 size_t saved_text_mark_bytes(const char *text);
 
 /* Returns true if the text starts like UTF-16. `bytes` includes any NULs within it. */
