@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "mgmt/kv/kv_ttl.h"
 
-#include <time.h>
-
+#include "mgmt/backup/destination/moment.h"
 #include "mgmt/common/backup_clock.h"
 #include "mgmt/common/error_id.h"
 #include "replication/core/time_units.h"
@@ -10,16 +9,11 @@
 /* The time zone is mandatory, because the nodes may be in a different one from this machine. */
 static bool parse_date(const char *text, uint64_t *ret_ns)
 {
-	struct tm tm = { 0 };
-	const char *end = strptime(text, "%Y-%m-%dT%H:%M:%S%z", &tm);
-	long east = tm.tm_gmtoff;
-	int day = tm.tm_mday;
-	time_t seconds = timegm(&tm) - east;
+	uint64_t ms;
 
-	if (!end || *end || tm.tm_mday != day || seconds < 0 ||
-	    (uint64_t)seconds > CAIRN_TIME_MAX / NSEC_PER_SEC)
+	if (!backup_moment_parse_absolute(text, &ms) || ms > CAIRN_TIME_MAX / NSEC_PER_MSEC)
 		return false;
-	*ret_ns = (uint64_t)seconds * NSEC_PER_SEC;
+	*ret_ns = ms * NSEC_PER_MSEC;
 	return true;
 }
 

@@ -168,7 +168,8 @@ static bool occurs_once(const struct tm *given)
 	return count == 1;
 }
 
-static bool parse_date(const char *at, uint64_t now_ms, uint64_t *ret_ms)
+/* With `is_absolute`, nothing may be left to the current date or the local zone. */
+static bool parse_date(const char *at, uint64_t now_ms, bool is_absolute, uint64_t *ret_ms)
 {
 	static const char *const dates[] = { "%Y-%m-%d",     "%Y/%m/%d",    "%a %Y-%m-%d",
 					     "%a, %d %b %Y", "%a %d %b %Y", "%d %b %Y",
@@ -190,6 +191,8 @@ static bool parse_date(const char *at, uint64_t now_ms, uint64_t *ret_ms)
 	uint64_t ms = take_fraction_ms(&at);
 	bool has_zone = take_zone(&at, &tm);
 
+	if (is_absolute && (tm.tm_year == 0 || !has_time || !has_zone))
+		return false;
 	if (tm.tm_mday == 0 && has_time)
 		set_day(&tm, (time_t)(now_ms / MSEC_PER_SEC), has_zone, is_yesterday);
 	if (tm.tm_year == 0 && !take_format(&at, " %Y", &tm))
@@ -215,7 +218,17 @@ bool backup_moment_parse(const char *given, uint64_t now_ms, uint64_t *ret_ms)
 	snprintf(text, sizeof(text), "%.*s", (int)bytes, given);
 	if (strcasecmp(text, "now") != 0 && strcasecmp(text, "latest") != 0 &&
 	    !parse_unix(text, &ms) && !parse_age(text, now_ms, &ms) &&
-	    !parse_date(text, now_ms, &ms))
+	    !parse_date(text, now_ms, false, &ms))
+		return false;
+	*ret_ms = ms;
+	return true;
+}
+
+bool backup_moment_parse_absolute(const char *text, uint64_t *ret_ms)
+{
+	uint64_t ms;
+
+	if (!parse_date(text, 0, true, &ms))
 		return false;
 	*ret_ms = ms;
 	return true;

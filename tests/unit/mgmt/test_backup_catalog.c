@@ -270,6 +270,31 @@ static void the_usual_spellings_of_a_time_agree(void **state)
 	assert_string_equal(backup_moment_text(ms, text), "2026-07-01T00:00:00.250Z");
 }
 
+static void an_absolute_time_has_a_date_a_time_and_a_zone(void **state)
+{
+	static const char *const same[] = { "2031-05-01T12:00:00Z", "2031-05-01T14:00:00+02:00",
+					    "2031-05-01T07:00:00-0500", "2031-05-01 12:00 UTC" };
+	static const char *const invalid[] = { "2031-05-01T12:00:00",
+					       "2031-05-01Z",
+					       "12:00Z",
+					       "May 1 12:00 UTC",
+					       "2031-02-30T00:00:00Z",
+					       "31-05-01T12:00:00Z",
+					       "yesterday 12:00Z",
+					       "1h",
+					       "now",
+					       "" };
+	uint64_t ms;
+
+	(void)state;
+	for (size_t i = 0; i < ARRAY_LEN(same); i++)
+		if (!backup_moment_parse_absolute(same[i], &ms) || ms != 1935403200000)
+			fail_msg("'%s' is misread", same[i]);
+	for (size_t i = 0; i < ARRAY_LEN(invalid); i++)
+		if (backup_moment_parse_absolute(invalid[i], &ms))
+			fail_msg("'%s' is accepted", invalid[i]);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -283,6 +308,7 @@ int main(void)
 		cmocka_unit_test(clocks_that_were_set_back_make_a_time_ambiguous),
 		cmocka_unit_test(an_appliance_accepts_only_network_remotes),
 		cmocka_unit_test(the_usual_spellings_of_a_time_agree),
+		cmocka_unit_test(an_absolute_time_has_a_date_a_time_and_a_zone),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
