@@ -158,7 +158,7 @@ cairn_switch = executable('cairn-switch', switch_program_sources, must_print,
 
 # The import and export formats.
 kv_text_lib = static_library('kv_text', kv_text_sources, include_directories: root,
-  dependencies: [cairn_dep, jansson_dep])
+  dependencies: [cairn_dep, jansson_dep, os_dep])
 kv_text_dep = declare_dependency(link_with: kv_text_lib, include_directories: root,
   dependencies: [cairn_dep, jansson_dep])
 

@@ -498,7 +498,7 @@ static const struct ctl_command commands[] = {
 	 "rejected, and the error suggests a --format.\n"
 	 "The formats are tsv, csv, json, md5sums, consul and etcd (the JSON exports of\n"
 	 "those systems). Append modifiers with commas: header, version (in the last\n"
-	 "column), crlf, cr, quoted, semicolon, utf-16le or utf-16be. Plain tsv takes\n"
+	 "column), crlf, cr, quoted or semicolon. Plain tsv takes\n"
 	 "every byte literally.\n"
 	 "If a key appears twice, the later value wins. Records that are oversized, or have\n"
 	 "a lease or further fields, are reported and skipped. Records from a pipe are\n"

@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "mgmt/os/clock.h"
+#include "mgmt/os/saved_text.h"
 
 #define PAUSE_MS 300  /* a pipe that is silent for so long has said enough to begin with */
 #define BEGIN_MS 1000 /* and so has one that drips */
@@ -50,22 +51,6 @@ static bool more(struct kv_reader *r)
 	return fill(r);
 }
 
-static void mark_read(struct kv_reader *r)
-{
-	const uint8_t *p = r->buffer;
-
-	if (r->bytes >= 3 && p[0] == 0xef && p[1] == 0xbb && p[2] == 0xbf) {
-		r->first = 3;
-	} else if (r->bytes >= 2 && p[0] == 0xff && p[1] == 0xfe) {
-		r->first = 2;
-		r->encoding = KV_UTF16_LE;
-	} else if (r->bytes >= 2 && p[0] == 0xfe && p[1] == 0xff) {
-		r->first = 2;
-		r->encoding = KV_UTF16_BE;
-	}
-	r->at = r->first;
-}
-
 /* begin: what there is of a file or pipe to look at. */
 static void begin(struct kv_reader *r)
 {
@@ -81,7 +66,7 @@ static void begin(struct kv_reader *r)
 
 int kv_reader_open(struct kv_reader *r, int fd, const void *data, size_t bytes)
 {
-	*r = (struct kv_reader) { .fd = fd, .start = -1, .half = -1, .line_end = '\n' };
+	*r = (struct kv_reader) { .fd = fd, .start = -1, .line_end = '\n' };
 	r->buffer = malloc(fd < 0 && bytes > KV_READER_BYTES ? bytes : KV_READER_BYTES);
 	r->line_size = 256;
 	r->line = malloc(r->line_size);
@@ -97,7 +82,8 @@ int kv_reader_open(struct kv_reader *r, int fd, const void *data, size_t bytes)
 	} else {
 		begin(r);
 	}
-	mark_read(r);
+	if (r->bytes >= SAVED_TEXT_MARK_BYTES)
+		r->at = r->first = saved_text_mark_bytes((const char *)r->buffer);
 	return 0;
 }
 
@@ -109,30 +95,12 @@ void kv_reader_close(struct kv_reader *r)
 	r->line = NULL;
 }
 
-/* Without a mark: every tab and line end is one of UTF-16, and there is at least one. */
-enum kv_encoding kv_reader_utf16(const struct kv_reader *r)
-{
-	size_t ends = 0, little = 0, big = 0;
-
-	for (size_t i = 0; i < r->bytes; i++) {
-		if (r->buffer[i] != '\t' && r->buffer[i] != '\n')
-			continue;
-		ends++;
-		little += i % 2 == 0 && i + 1 < r->bytes && r->buffer[i + 1] == 0;
-		big += i % 2 == 1 && r->buffer[i - 1] == 0;
-	}
-	if (r->encoding != KV_BYTES || ends == 0 || (little != ends && big != ends))
-		return KV_BYTES;
-	return little == ends ? KV_UTF16_LE : KV_UTF16_BE;
-}
-
 bool kv_reader_ends_in_cr(const struct kv_reader *r, bool quoted)
 {
-	size_t step = r->encoding == KV_BYTES ? 1 : 2, low = r->encoding == KV_UTF16_BE;
 	bool in_cell = false, may_open = true, found = false;
 
-	for (size_t i = r->first; i + step <= r->bytes; i += step) {
-		uint8_t c = step == 1 || r->buffer[i + 1 - low] == 0 ? r->buffer[i + low] : 0;
+	for (size_t i = r->first; i < r->bytes; i++) {
+		uint8_t c = r->buffer[i];
 
 		/* A quote inside an unquoted cell, as in 5" disk, is data. */
 		bool toggles = quoted && c == '"' && (in_cell || may_open);
@@ -142,7 +110,7 @@ bool kv_reader_ends_in_cr(const struct kv_reader *r, bool quoted)
 		if (c == '\n' && !in_cell)
 			return false;
 		/* A final CR may be the first half of CR LF. */
-		found |= c == '\r' && !in_cell && i + 2 * step <= r->bytes;
+		found |= c == '\r' && !in_cell && i + 1 < r->bytes;
 	}
 	return found;
 }
@@ -190,72 +158,6 @@ static void line_of_bytes(struct kv_reader *r)
 	}
 }
 
-/* unit_read: the next 16 bits; -1: there are none now. Half a unit at the end is an error. */
-static int32_t unit_read(struct kv_reader *r)
-{
-	uint8_t first, second;
-
-	if (r->half < 0) {
-		if (!more(r))
-			return -1;
-		r->half = r->buffer[r->at++];
-	}
-	if (!more(r)) {
-		if (r->stopped == -1)
-			r->stopped = EILSEQ;
-		return -1;
-	}
-	first = (uint8_t)r->half;
-	second = r->buffer[r->at++];
-	r->half = -1;
-	return r->encoding == KV_UTF16_LE ? second << 8 | first : first << 8 | second;
-}
-
-static size_t utf8_write(uint32_t code, uint8_t out[4])
-{
-	static const uint8_t lead[] = { 0, 0, 0xc0, 0xe0, 0xf0 };
-	size_t count = code < 0x80 ? 1 : code < 0x800 ? 2 : code < 0x10000 ? 3 : 4;
-
-	for (size_t i = count - 1; i > 0; i--, code >>= 6)
-		out[i] = (uint8_t)(0x80 | (code & 0x3f));
-	out[0] = (uint8_t)(lead[count] | code);
-	return count;
-}
-
-static void line_of_utf16(struct kv_reader *r)
-{
-	int32_t unit;
-	uint8_t out[4];
-
-	while ((unit = unit_read(r)) >= 0) {
-		uint32_t code = (uint32_t)unit;
-
-		if ((unit >= 0xdc00 && unit < 0xe000) != (r->high != 0)) { /* one of two is alone */
-			r->stopped = EILSEQ;
-			r->at = r->bytes;
-			return;
-		}
-		if (unit >= 0xd800 && unit < 0xdc00) {
-			r->high = (uint16_t)unit;
-			continue;
-		}
-		if (unit == r->line_end) {
-			r->line_ended = true;
-			return;
-		}
-		if (r->high)
-			code = 0x10000 + ((r->high & 0x3ffu) << 10 | (code & 0x3ff));
-		r->high = 0;
-		if (!append(r, out, utf8_write(code, out)))
-			return;
-		r->cut = r->line_bytes >= KV_READER_LINE_BYTES && r->at < r->bytes;
-		if (r->cut)
-			return;
-	}
-	if (r->high && r->stopped == -1)
-		r->stopped = EILSEQ;
-}
-
 /* line_ends: of a piece that ends elsewhere. */
 static uint64_t line_ends(const struct kv_reader *r)
 {
@@ -274,10 +176,7 @@ bool kv_reader_next(struct kv_reader *r)
 		r->continued = r->cut;
 	}
 	r->line_ended = r->later = r->cut = false;
-	if (r->encoding == KV_BYTES)
-		line_of_bytes(r);
-	else
-		line_of_utf16(r);
+	line_of_bytes(r);
 	r->line[r->line_bytes] = '\0';
 	if (r->later)
 		return false;
@@ -302,8 +201,6 @@ void kv_reader_back(struct kv_reader *r)
 	r->looking = r->cut = false;
 	r->lines = 0;
 	r->error = 0;
-	r->half = -1;
-	r->high = 0;
 	if (r->start >= 0 && lseek(r->fd, r->start, SEEK_SET) >= 0) {
 		r->stopped = 0;
 		r->bytes = 0;

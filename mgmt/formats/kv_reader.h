@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * kv_reader.h: the lines of a file that people or programs wrote. A byte-order mark is believed:
- * it is no part of the first line, and UTF-16 becomes UTF-8. Everything else is handed out as it
- * is. One thread; the memory is released by kv_reader_close.
+ * kv_reader.h: the lines of a file that people or programs wrote. A UTF-8 byte order mark is
+ * skipped, and all other bytes are returned unchanged. One thread; the memory is released by
+ * kv_reader_close.
  *
  * A text that is no list of lines can be read in pieces that end behind another character, such as
  * '}': then `lines` still counts line ends.
@@ -20,8 +20,6 @@
 /* Longer lines are returned in parts. An escaped byte of a 1 MiB value takes up to six. */
 #define KV_READER_LINE_BYTES (8u << 20)
 
-enum kv_encoding { KV_BYTES, KV_UTF16_LE, KV_UTF16_BE };
-
 struct kv_reader {
 	int fd;	      /* -1: all there is lies in the buffer */
 	off_t start;  /* where the file began for us; -1: it cannot be read again */
@@ -30,9 +28,6 @@ struct kv_reader {
 	bool looking; /* nothing more is read: the buffer is only looked at */
 	bool brisk;   /* set by the user: rather none than wait for a pipe */
 	bool later;   /* so there was none yet; what has come of the line is kept */
-	enum kv_encoding encoding;
-	uint16_t high; /* first half of a character of UTF-16; 0: none */
-	int16_t half;  /* first byte of 16 bits; -1: none */
 	char line_end; /* '\n', or '\r' as on an old Mac */
 	uint8_t *buffer;
 	size_t at, bytes; /* next byte, filled */
@@ -52,9 +47,6 @@ struct kv_reader {
  */
 int kv_reader_open(struct kv_reader *r, int fd, const void *data, size_t bytes);
 void kv_reader_close(struct kv_reader *r);
-
-/* kv_reader_utf16: what the first bytes look like, when no mark says it. */
-enum kv_encoding kv_reader_utf16(const struct kv_reader *r);
 
 /* Return true if the first lines end in a bare CR. If `quoted`, quoted cells are ignored. */
 bool kv_reader_ends_in_cr(const struct kv_reader *r, bool quoted);

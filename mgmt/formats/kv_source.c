@@ -10,6 +10,7 @@
 
 #include "mgmt/formats/foreign_formats.h"
 #include "mgmt/formats/kv_text.h"
+#include "mgmt/os/saved_text.h"
 
 #define MD5_DIGITS 32u
 
@@ -43,10 +44,6 @@ static bool word_parse(const char *word, struct kv_format *f)
 		f->quoted = true;
 	else if (strcmp(word, "semicolon") == 0)
 		f->separator = ';';
-	else if (strcmp(word, "utf-16le") == 0)
-		f->encoding = KV_UTF16_LE;
-	else if (strcmp(word, "utf-16be") == 0)
-		f->encoding = KV_UTF16_BE;
 	else
 		return false;
 	return true;
@@ -127,18 +124,10 @@ static size_t complete_bytes(const struct kv_reader *r)
 /* look: at everything that can be looked at before the first record. false: refused. */
 static bool look(struct kv_source *s)
 {
-	static const char *const names[] = { "", "utf-16le", "utf-16be" };
-	enum kv_encoding encoding = kv_reader_utf16(&s->reader);
 	struct kv_ambiguous d = { .keys = s->keys };
 	struct cairn_bytes line;
 	uint64_t objects = 0;
 
-	if (encoding != KV_BYTES) {
-		snprintf(s->cause, sizeof(s->cause),
-			 "it looks like UTF-16 without a byte order mark");
-		snprintf(s->other, sizeof(s->other), "tsv,%s", names[encoding]);
-		return false;
-	}
 	kv_reader_look(&s->reader);
 	while (kv_reader_next(&s->reader)) {
 		if (s->reader.continued)
@@ -183,6 +172,29 @@ static bool is_text(struct kv_source *s)
 	return false;
 }
 
+/* A binary key may have a NUL among its first two bytes, so plain tsv refuses only a mark. */
+static bool is_utf16(struct kv_source *s)
+{
+	const struct kv_format *f = &s->format;
+	const char *start = (const char *)s->reader.buffer;
+	bool is_literal = f->kind == KV_KIND_TSV && !f->header && !f->quoted && !f->crlf && !f->cr;
+
+	if (!saved_text_is_utf16(start, s->reader.bytes))
+		return false;
+	if (start[0] && start[1]) {
+		snprintf(s->cause, sizeof(s->cause), "it is in UTF-16");
+		s->cure = "convert it: iconv -f UTF-16 -t UTF-8 FILE | cairnctl .. -";
+		return true;
+	}
+	if (is_literal)
+		return false;
+	snprintf(s->cause, sizeof(s->cause), "it looks like UTF-16 without a byte order mark");
+	snprintf(s->other, sizeof(s->other), "tsv");
+	s->cure = start[0] ? "convert it: iconv -f UTF-16LE -t UTF-8 FILE | cairnctl .. -"
+			   : "convert it: iconv -f UTF-16BE -t UTF-8 FILE | cairnctl .. -";
+	return true;
+}
+
 int kv_source_open(struct kv_source *s, int fd, struct cairn_bytes data,
 		   const struct kv_format *format)
 {
@@ -195,8 +207,6 @@ int kv_source_open(struct kv_source *s, int fd, struct cairn_bytes data,
 	status = kv_reader_open(&s->reader, fd, data.data, data.bytes);
 	if (status)
 		return status;
-	if (format->encoding != KV_BYTES)
-		s->reader.encoding = format->encoding;
 	if (format->cr || ((format->quoted || format->header) &&
 			   kv_reader_ends_in_cr(&s->reader, format->quoted)))
 		s->reader.line_end = '\r';
@@ -208,9 +218,11 @@ int kv_source_open(struct kv_source *s, int fd, struct cairn_bytes data,
 	if (!keys && format->kind == KV_KIND_AUTO)
 		s->format.rdb =
 			foreign_is_rdb((struct cairn_bytes) { s->reader.buffer, s->reader.bytes });
-	if (format->looked || s->format.rdb)
+	if (s->format.rdb)
 		return 0;
-	return is_text(s) && (format->kind != KV_KIND_AUTO || look(s)) ? 0 : -EINVAL;
+	if ((!format->looked && !is_text(s)) || is_utf16(s))
+		return -EINVAL;
+	return format->looked || format->kind != KV_KIND_AUTO || look(s) ? 0 : -EINVAL;
 }
 
 void kv_source_close(struct kv_source *s)

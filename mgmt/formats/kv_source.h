@@ -38,7 +38,6 @@ struct kv_format {
 	bool header;  /* the first record is none */
 	bool version; /* the last column is a version, which is left out */
 	bool rdb;     /* an RDB file, which the caller must pass to redis_import() */
-	enum kv_encoding encoding;
 	/* KV_KIND_AUTO: somebody has looked at the whole file already, and says: */
 	bool looked;
 	bool own_columns; /* as in struct kv_source */
@@ -50,7 +49,7 @@ bool kv_format_parse(const char *text, struct kv_format *ret);
 /* What --format takes, for messages. */
 #define KV_FORMAT_WORDS                                                                            \
 	"tsv, csv, json, consul, etcd, rdb or md5sums, and after a comma: header, version, crlf, " \
-	"cr, quoted, semicolon, utf-16le, utf-16be"
+	"cr, quoted, semicolon; convert UTF-16 to UTF-8 first"
 
 enum kv_taken {
 	KV_TAKEN_RECORD,

@@ -71,7 +71,9 @@ static int fail_refused(const char *path, const char *option, const struct kv_so
 	const char *as_it_is = "tsv to read the bytes literally";
 	char cure[2 * KV_AMBIGUOUS_BYTES];
 
-	if (s->cure)
+	if (s->cure && !s->other[0])
+		snprintf(cure, sizeof(cure), "%s", s->cure);
+	else if (s->cure)
 		snprintf(cure, sizeof(cure), "%s; or %s %s", s->cure, option, as_it_is);
 	else if (strcmp(s->other, "tsv") == 0)
 		snprintf(cure, sizeof(cure),

@@ -13,7 +13,7 @@
 static const char *const formats[] = {
 	NULL,	      "tsv",	"tsv,version",		"tsv,crlf",
 	"tsv,quoted", "csv",	"csv,semicolon,header", "json",
-	"md5sums",    "tsv,cr", "tsv,utf-16le",		"tsv,quoted,utf-16be",
+	"md5sums",    "tsv,cr", "tsv,header",		"tsv,quoted,header",
 	"consul",     "etcd",
 };
 

@@ -96,7 +96,9 @@ def refusals(lab):
     lab.ctl("kv", "import", lab.path("windows"), "--format", "tsv,crlf", code=0)
     expect(lab.ctl("kv", "get", "win19999").out == "value\n", "without the CR")
     lab.error("CAIRN-0428", 2, "kv", "export", "--keys", "-", data="win0\r\nwin1\r\n")
-    keys = "\ufeffwin0\r\nwin1\r\n".encode("utf-16-le")
+    keys = "\ufeffwin0\r\nwin1\r\n".encode()
+    wide = lab.ctl("kv", "export", "--keys", "-", data="win0\n".encode("utf-16"), text=False, code=2)
+    expect("UTF-16" in str(wide.err), f"the error names the encoding: {wide}")
     out = lab.ctl("kv", "export", "--keys", "-", "--keys-format", "tsv,crlf", data=keys,
                   text=False, code=0).out
     expect(out == b"win0\tvalue\nwin1\tvalue\n", f"keys as Windows saves them: {out}")

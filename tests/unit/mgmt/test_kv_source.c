@@ -80,18 +80,18 @@ static void test_long_cell(void **unused)
 	free(text);
 }
 
-/* Read `before`, then `count` filler bytes, then `after`. UTF-16 input is widened first. */
+/* Read `before`, then `count` filler bytes, then `after`. */
 static void reads_huge(const char *before, size_t count, const char *after, const char *format,
 		       const char *wanted)
 {
-	size_t step = format && strstr(format, "utf-16le") ? 2 : 1, at = 0;
-	char *text = calloc(strlen(before) + count + strlen(after), step);
+	size_t at = 0;
+	char *text = calloc(strlen(before) + count + strlen(after), 1);
 
-	for (; *before; at += step)
+	for (; *before; at++)
 		text[at] = *before++;
-	for (size_t i = 0; i < count; i++, at += step)
+	for (size_t i = 0; i < count; i++, at++)
 		text[at] = 'x';
-	for (; *after; at += step)
+	for (; *after; at++)
 		text[at] = *after++;
 	reads((struct cairn_bytes) { text, at }, format, wanted);
 	free(text);
@@ -106,7 +106,6 @@ static void test_huge_records(void **unused)
 	reads_huge("a\t1\nb\t", 2 * limit, "\tx\nc\t3\nbad\n", "tsv", "a=1|>2|c=3|!4|");
 	reads_huge("a\t1\nb\t", limit - 1, "", NULL, "a=1|>2|");
 	reads_huge("b\t", limit - 2, "\nc\t3", "tsv", "b=#8388606|c=3|");
-	reads_huge("b\t", limit, "\tx\nc\t3", "tsv,utf-16le", ">1|c=3|");
 	reads_huge("a,1\nb,\"", limit, "\nx,9\n\"\nc,3\n", "csv", "a=1|>2|c=3|");
 	reads_huge("a,1\nb,\"", limit, "\nx,9\n", "csv", "a=1|!2|");
 	reads_huge("value\tkey\t", limit, "\n1\ta\n", "tsv,header", "!1|");
@@ -152,7 +151,6 @@ static void test_spreadsheet_dialects(void **unused)
 	(void)unused;
 	READS("key,value\ra,\"1\n2\"\rb,2\r", "csv,header", "a=1\n2|b=2|");
 	READS("key\tvalue\ra\t1\r", "tsv,header", "a=1|");
-	READS("\xff\xfek\0,\0v\0\r\0x\0,\0y\0", "csv", "k=v|x=y|");
 	READS("a,\"1\r2\"", "csv", "a=1\r2|");
 	READS("key,value\ra,1\rb,2\n", "csv,header", "!1|");
 	READS("a,5\" disk\nb,\"1\r2\"\n", "csv", "a=5\" disk|b=1\r2|");
@@ -323,7 +321,35 @@ static void test_dripping_pipes(void **unused)
 	DRIP("a,\"1\r\n\"\"2\"\"\"\r\nb,2\n", "csv", "a=1\r\n\"2\"|b=2|");
 	DRIP("[{\"key\":\"a\",\n\"value\":\"}\"},\n{\"key\":\"b\",\"value\":\"2\"}]\n", "json",
 	     "a=}|b=2|");
-	DRIP("a\0\t\0\x3d\xd8\x00\xde\n\0", "tsv,utf-16le", "a=\xf0\x9f\x98\x80|");
+}
+
+static bool names_utf16(const char *text, const char *format)
+{
+	struct kv_source s = { 0 };
+	struct kv_format f;
+
+	assert_true(kv_format_parse(format, &f));
+	int rc = kv_source_open(&s, -1, (struct cairn_bytes) { text, 8 }, &f);
+
+	kv_source_close(&s);
+	return rc == -EINVAL && strstr(s.cause, "UTF-16") && strstr(s.cure, "iconv");
+}
+
+static void test_utf16_is_refused(void **unused)
+{
+	static const char *const formats[] = {
+		NULL, "csv", "json", "tsv,header", "tsv,crlf", "tsv"
+	};
+
+	(void)unused;
+	for (size_t i = 0; i < ARRAY_LEN(formats); i++) {
+		bool is_literal = i + 1 == ARRAY_LEN(formats);
+
+		assert_true(names_utf16("\xff\xfek\0\t\0v\0", formats[i]));
+		assert_true(names_utf16("\xfe\xff\0k\0\t\0v", formats[i]));
+		assert_int_equal(names_utf16("k\0\t\0v\0\n\0", formats[i]), !is_literal);
+		assert_int_equal(names_utf16("\0k\0\t\0v\0\n", formats[i]), !is_literal);
+	}
 }
 
 /* ---- keys that were typed ---- */
@@ -347,12 +373,19 @@ static void test_arguments(void **unused)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(test_long_cell),    cmocka_unit_test(test_wrong_cells),
-		cmocka_unit_test(test_header_names), cmocka_unit_test(test_spreadsheet_dialects),
-		cmocka_unit_test(test_layouts),	     cmocka_unit_test(test_inner_objects),
-		cmocka_unit_test(test_consul),	     cmocka_unit_test(test_etcd),
-		cmocka_unit_test(test_binary_files), cmocka_unit_test(test_dripping_pipes),
-		cmocka_unit_test(test_arguments),    cmocka_unit_test(test_huge_records),
+		cmocka_unit_test(test_long_cell),
+		cmocka_unit_test(test_wrong_cells),
+		cmocka_unit_test(test_header_names),
+		cmocka_unit_test(test_spreadsheet_dialects),
+		cmocka_unit_test(test_layouts),
+		cmocka_unit_test(test_inner_objects),
+		cmocka_unit_test(test_consul),
+		cmocka_unit_test(test_etcd),
+		cmocka_unit_test(test_binary_files),
+		cmocka_unit_test(test_dripping_pipes),
+		cmocka_unit_test(test_arguments),
+		cmocka_unit_test(test_huge_records),
+		cmocka_unit_test(test_utf16_is_refused),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

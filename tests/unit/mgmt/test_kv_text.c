@@ -123,12 +123,6 @@ static void test_certain(void **unused)
 	READS("\xef\xbb\xbf"
 	      "a\t1\nb\t2\n",
 	      NULL, "a=1", "b=2");
-	READS("\xff\xfe"
-	      "a\0\t\0\xe4\0\n\0",
-	      NULL, "a=\xc3\xa4");
-	READS("\xfe\xff"
-	      "\0a\0\t\xd8\x3d\xde\x00\0\n",
-	      NULL, "a=\xf0\x9f\x98\x80");
 	READS("\tescaped\ta\\t\\x62\t\\\\1\\n\n", NULL, "a\tb=\\1\n");
 	READS("\tescaped\ta\t1\t2.0.1\nb\t2\t4.0.1\n", NULL, "a=1", "b=2");
 	READS("\tescaped\ta\t1\r\nb\t2\r\n", NULL, "a=1", "b=2");
@@ -196,9 +190,6 @@ static void test_formats(void **unused)
 	READS("\"a\"\t\"1\"\r\nb\t2\r\n", "tsv,quoted", "a=1", "b=2");
 	READS("\tescaped\ta\t\"1 \"\"\\n\"\n", "tsv,quoted", "a=1 \"\n");
 	READS("a\t1\rb\t2", "tsv,cr", "a=1", "b=2");
-	READS("a\0\t\0"
-	      "1\0\n\0",
-	      "tsv,utf-16le", "a=1");
 	READS("00112233445566778899aabbccddeeff  usr/x\n", "md5sums",
 	      "/usr/x=00112233445566778899aabbccddeeff");
 	assert_int_equal(read_all(cairn_text("a,1,2\n"), "csv", NULL), -EBADMSG);
