@@ -151,7 +151,8 @@ void kv_ambiguous_line(struct kv_ambiguous *d, struct cairn_bytes line, bool end
 	d->returns += ended && ends_in_return;
 	d->binary += !kv_text_is_utf8(line);
 	inner = memchr(p, '\r', line.bytes);
-	d->inner_returns |= inner && memchr(inner, '\t', line.bytes - (size_t)(inner - p));
+	d->inner_returns |=
+		inner && (d->keys || memchr(inner, '\t', line.bytes - (size_t)(inner - p)));
 	cells(d, line, 0);
 	if (line.bytes >= KV_TEXT_MARK_BYTES && memcmp(p, KV_TEXT_MARK, KV_TEXT_MARK_BYTES) == 0) {
 		d->marked++;

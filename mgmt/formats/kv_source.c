@@ -71,6 +71,8 @@ bool kv_format_parse(const char *text, struct kv_format *ret)
 		return false;
 	if (f.kind == KV_KIND_CSV)
 		f.quoted = true;
+	if (f.kind == KV_KIND_MD5SUMS) /* md5sum escapes a CR in a path */
+		f.crlf = true;
 	if (!f.separator)
 		f.separator = f.kind == KV_KIND_CSV ? ',' : '\t';
 	*ret = f;
@@ -207,8 +209,9 @@ int kv_source_open(struct kv_source *s, int fd, struct cairn_bytes data,
 	status = kv_reader_open(&s->reader, fd, data.data, data.bytes);
 	if (status)
 		return status;
-	if (format->cr || ((format->quoted || format->header) &&
-			   kv_reader_ends_in_cr(&s->reader, format->quoted)))
+	bool detects_cr = format->quoted || format->header || format->kind == KV_KIND_MD5SUMS;
+
+	if (format->cr || (detects_cr && kv_reader_ends_in_cr(&s->reader, format->quoted)))
 		s->reader.line_end = '\r';
 	if (is_json(s))
 		s->reader.line_end = '}';

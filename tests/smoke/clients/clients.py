@@ -96,6 +96,7 @@ def refusals(lab):
     lab.ctl("kv", "import", lab.path("windows"), "--format", "tsv,crlf", code=0)
     expect(lab.ctl("kv", "get", "win19999").out == "value\n", "without the CR")
     lab.error("CAIRN-0428", 2, "kv", "export", "--keys", "-", data="win0\r\nwin1\r\n")
+    lab.error("CAIRN-0428", 2, "kv", "export", "--keys", "-", data="win0\rwin1\r")
     keys = "\ufeffwin0\r\nwin1\r\n".encode()
     wide = lab.ctl("kv", "export", "--keys", "-", data="win0\n".encode("utf-16"), text=False, code=2)
     expect("UTF-16" in str(wide.err), f"the error names the encoding: {wide}")

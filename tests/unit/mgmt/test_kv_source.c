@@ -19,6 +19,8 @@
 #include "mgmt/formats/kv_text.h"
 #include "replication/core/base.h"
 
+#define SUM "00112233445566778899aabbccddeeff"
+
 #define LONG_BYTES 40u
 
 /* print: KEY=VALUE, KEY=#BYTES of a long one, !LINE if malformed or >LINE if skipped; then a bar.
@@ -151,6 +153,8 @@ static void test_spreadsheet_dialects(void **unused)
 	(void)unused;
 	READS("key,value\ra,\"1\n2\"\rb,2\r", "csv,header", "a=1\n2|b=2|");
 	READS("key\tvalue\ra\t1\r", "tsv,header", "a=1|");
+	READS(SUM "  a\r\n" SUM "  b\r\n", "md5sums", "/a=" SUM "|/b=" SUM "|");
+	READS(SUM "  a\r" SUM "  b\r", "md5sums", "/a=" SUM "|/b=" SUM "|");
 	READS("a,\"1\r2\"", "csv", "a=1\r2|");
 	READS("key,value\ra,1\rb,2\n", "csv,header", "!1|");
 	READS("a,5\" disk\nb,\"1\r2\"\n", "csv", "a=5\" disk|b=1\r2|");
