@@ -49,8 +49,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes)
 		return 0;
 	must(kv_format_parse(formats[(data[0] & 0x7f) % ARRAY_LEN(formats)], &format));
 	if (kv_source_open(&s, -1, (struct cairn_bytes) { data + 1, bytes - 1 }, &format) != 0) {
-		must(s.cause[0] != '\0' && s.other[0] != '\0');
-		must(kv_format_parse(s.other, &format)); /* the cure is one */
+		/* A refusal names its cause, and a valid format or another remedy. */
+		must(s.cause[0] != '\0');
+		must(s.other[0] != '\0' ? kv_format_parse(s.other, &format) : s.cure != NULL);
 		kv_source_close(&s);
 		return 0;
 	}
