@@ -46,7 +46,7 @@ static const char *nearest_command(const struct ctl_command *table, const char *
 
 	for (; table->path; table++) {
 		d = edit_distance(path, table->path);
-		if (d < best_distance && !catalog_is_hidden(table->path)) {
+		if (d < best_distance && !(table->traits & CTL_HIDDEN)) {
 			best_distance = d;
 			best = table->path;
 		}
@@ -255,9 +255,9 @@ int args_parse(const struct ctl_command *table, int argc, char **argv, struct ct
 	return check_count(call, count);
 }
 
-bool args_is_command(const struct ctl_call *call, const char *path)
+bool args_has_trait(const struct ctl_call *call, enum ctl_trait trait)
 {
-	return strcmp(call->command->path, path) == 0;
+	return call->command && (call->command->traits & trait) != 0;
 }
 
 const char *args_option(const struct ctl_call *call, const char *name)
@@ -442,7 +442,7 @@ static void help_group(const struct ctl_command *table, const char *group, FILE 
 	fprintf(out, "usage: cairnctl %s COMMAND [ARGUMENTS] [OPTIONS]\n\n", group);
 	for (; table->path; table++)
 		if (strncmp(table->path, group, n) == 0 && table->path[n] == ' ' &&
-		    !catalog_is_hidden(table->path))
+		    !(table->traits & CTL_HIDDEN))
 			fprintf(out, "  %-10s %s\n", table->path + n + 1, table->summary);
 	fprintf(out, "\nRun 'cairnctl help %s COMMAND' for details.\n", group);
 }
@@ -505,7 +505,7 @@ static json_t *dump_command(const struct ctl_command *c)
 			 "arguments", c->arguments, "summary", c->summary, "help", c->help,
 			 "options", dump_options(c->options), "argument_min", (int)c->argument_min,
 			 "argument_max", (int)c->argument_max, "effect", effects[c->effect],
-			 "hidden", catalog_is_hidden(c->path));
+			 "hidden", (c->traits & CTL_HIDDEN) != 0);
 }
 
 void args_dump(const struct ctl_command *table, FILE *out)

@@ -14,6 +14,7 @@
 #include <stdio.h>
 
 #include "mgmt/cli/output.h"
+#include "mgmt/cli/trait.h"
 #include "mgmt/common/options.h"
 
 #define CTL_OPTIONS_MAX	  24u	/* of one command, the common ones included */
@@ -41,6 +42,9 @@ struct ctl_command {
 	int (*run)(const struct ctl_call *call); /* returns enum ctl_exit */
 	unsigned argument_min, argument_max;
 	enum ctl_effect effect;
+	unsigned traits; /* enum ctl_trait */
+	/* Returns whether this call needs no cluster, unlike others of the command. May be NULL. */
+	bool (*is_offline)(const struct ctl_call *call);
 };
 
 /* A parsed command line; everything points into argv. */
@@ -66,8 +70,8 @@ struct ctl_call {
  */
 int args_parse(const struct ctl_command *table, int argc, char **argv, struct ctl_call *ret_call);
 
-/* Whether the call runs the command with this path, such as "kv import". */
-bool args_is_command(const struct ctl_call *call, const char *path);
+/* Returns whether the call has a command, and that command has the trait. */
+bool args_has_trait(const struct ctl_call *call, enum ctl_trait trait);
 
 /* args_option: the option's value, "" for a flag that is set, NULL when it was not given. */
 const char *args_option(const struct ctl_call *call, const char *name);

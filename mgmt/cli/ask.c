@@ -243,7 +243,7 @@ static uint64_t patience_ms(const struct ctl_call *call, uint64_t usual_ms)
 		ask_timeout(call, &ns);
 	else if (args_option(call, "wait"))
 		args_duration(call, "wait", (struct ctl_range) { 0, UINT64_MAX }, &ns);
-	else if (call->command && args_is_command(call, "backups restore"))
+	else if (args_has_trait(call, CTL_RESTORES))
 		ns = FORMING_MS * 1000000ull;
 	return ns / 1000000;
 }

@@ -36,9 +36,10 @@ static const char *source_of(const struct ctl_call *call)
 	for (size_t i = 0; i < ARRAY_LEN(options); i++)
 		if (args_option(call, options[i]))
 			return args_option(call, options[i]);
-	return strstr(call->command->path, "backups ") && call->argument_count == 1
-		       ? call->argument[0]
-		       : NULL;
+	bool reads_backups =
+		args_has_trait(call, CTL_RESTORES) || args_has_trait(call, CTL_INSPECTS_BACKUPS);
+
+	return reads_backups && call->argument_count == 1 ? call->argument[0] : NULL;
 }
 
 bool backup_argument_is_relative(const struct ctl_call *call)
@@ -63,7 +64,8 @@ int backup_argument_read_until(const struct ctl_call *call, uint64_t now_ms)
 			"with a backup schedule was asked for its own",
 			text);
 	if (rc || !text ||
-	    (source ? backup_source_is_encrypted(source) : args_is_command(call, "backups verify")))
+	    (source ? backup_source_is_encrypted(source)
+		    : args_has_trait(call, CTL_INSPECTS_BACKUPS)))
 		return rc;
 	return output_fail(CTL_EXIT_USAGE, ERROR_RESTORE_TIME_INVALID,
 			   "specify the destination of cairnctl backups schedule",

@@ -1,9 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "mgmt/cli/catalog.h"
 
-#include <string.h>
-
-#include "replication/core/base.h"
+#include <stddef.h>
 
 const struct catalog_topic catalog_topics[] = {
 	{ "Monitoring", "status, health", "Show the state of the cluster and its nodes" },
@@ -32,23 +30,3 @@ const struct catalog_topic catalog_topics[] = {
 	{ NULL, "version", "Print the version" },
 	{ 0 },
 };
-
-/* clang-format off */
-static const char *const hidden[] = {
-	"backups run",
-	"bench load",
-	"node configure",
-	"node lock",
-	"provision",
-	"record-deletion",
-	"remote",
-};
-/* clang-format on */
-
-bool catalog_is_hidden(const char *path)
-{
-	for (size_t i = 0; i < ARRAY_LEN(hidden); i++)
-		if (strcmp(hidden[i], path) == 0)
-			return true;
-	return false;
-}

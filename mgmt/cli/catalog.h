@@ -1,9 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* How cairnctl presents its command table: the overview and the hidden commands. */
+/* The overview of cairnctl's commands. */
 #ifndef CAIRN_MGMT_CLI_CATALOG_H
 #define CAIRN_MGMT_CLI_CATALOG_H
-
-#include <stdbool.h>
 
 /* A line of `cairnctl help`. */
 struct catalog_topic {
@@ -12,8 +10,5 @@ struct catalog_topic {
 	const char *summary;
 };
 extern const struct catalog_topic catalog_topics[];
-
-/* Returns true if lists of commands omit this one. It still works and has its own help. */
-bool catalog_is_hidden(const char *path);
 
 #endif

@@ -20,7 +20,7 @@ static const char *const redis_reads[] = {
 
 static bool is_redis_read(const struct ctl_call *call)
 {
-	if (!args_is_command(call, "redis") || call->argument_count == 0)
+	if (!args_has_trait(call, CTL_REDIS_COMMAND) || call->argument_count == 0)
 		return false;
 	for (size_t i = 0; i < ARRAY_LEN(redis_reads); i++)
 		if (strcasecmp(call->argument[0], redis_reads[i]) == 0)

@@ -16,4 +16,7 @@ int backups_run(const struct ctl_call *call);
 int backups_export(const struct ctl_call *call);
 int backups_restore(const struct ctl_call *call);
 
+/* Returns whether a call of `backups list` or `backups verify` names its source. */
+bool backups_is_offline(const struct ctl_call *call);
+
 #endif

@@ -217,6 +217,11 @@ static int print_list(const struct ctl_call *call, json_t *rows, json_t *periods
 	return rc;
 }
 
+bool backups_is_offline(const struct ctl_call *call)
+{
+	return call->argument_count > 0;
+}
+
 int backups_list(const struct ctl_call *call)
 {
 	json_t *rows = pool_keep(json_array()), *periods = pool_keep(json_array());

@@ -40,19 +40,19 @@ static bool is_passed_on(const char *option)
 	return true;
 }
 
-static void build_arguments(const struct ctl_call *call, struct bench_command *c)
+static void build_arguments(const struct ctl_call *call, const char *verb, const char *flag,
+			    struct bench_command *c)
 {
-	const char *verb = strchr(call->command->path, ' ') + 1, **word = c->argv;
-	bool is_load = strcmp(verb, "load") == 0;
+	const char **word = c->argv;
 
 	c->program = step_bench_program();
 	*word++ = c->program;
-	*word++ = is_load ? "run" : verb;
+	*word++ = verb;
 	*word++ = "--endpoints";
 	*word++ = c->endpoints;
 	*word++ = call->format == CTL_JSON ? "--output=json" : "--output=table";
-	if (!is_load)
-		*word++ = strcmp(verb, "sweep") == 0 ? "--no-save" : "--versions";
+	if (flag)
+		*word++ = flag;
 	for (unsigned i = 0; i < call->option_count; i++) {
 		if (!is_passed_on(call->option[i]->name))
 			continue;
@@ -157,7 +157,8 @@ static int run_child(const struct bench_command *c)
 	return status;
 }
 
-int bench_start(const struct ctl_call *call)
+/* Runs `cairn-bench VERB` with the options of the call, and with `flag` unless that is NULL. */
+static int start(const struct ctl_call *call, const char *verb, const char *flag)
 {
 	struct bench_command c = { 0 };
 	const char *named = args_option(call, "endpoints");
@@ -175,7 +176,7 @@ int bench_start(const struct ctl_call *call)
 		rc = receive_credential();
 	if (rc)
 		return rc;
-	build_arguments(call, &c);
+	build_arguments(call, verb, flag, &c);
 	choose_for_child(call);
 	int status = run_child(&c);
 
@@ -191,4 +192,19 @@ int bench_start(const struct ctl_call *call)
 				   "if memory ran out, reduce --secs, --keys or the rate",
 				   "cairn-bench was terminated by signal %d", WTERMSIG(status));
 	return WEXITSTATUS(status) != 0 ? WEXITSTATUS(status) : output_flush();
+}
+
+int bench_run(const struct ctl_call *call)
+{
+	return start(call, "run", "--versions");
+}
+
+int bench_sweep(const struct ctl_call *call)
+{
+	return start(call, "sweep", "--no-save");
+}
+
+int bench_load(const struct ctl_call *call)
+{
+	return start(call, "run", NULL);
 }

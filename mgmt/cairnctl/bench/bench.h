@@ -6,10 +6,12 @@
 #include "mgmt/cli/args.h"
 
 /*
- * Runs cairn-bench for `bench run`, `sweep` and `load`, and passes on the command's options. An SSH
- * key that may run only cairnctl must not be able to name a file, a device or another server.
+ * These run cairn-bench, and pass on the command's options. An SSH key that may run only cairnctl
+ * must not be able to name a file, a device or another server.
  */
-int bench_start(const struct ctl_call *call);
+int bench_run(const struct ctl_call *call);
+int bench_sweep(const struct ctl_call *call);
+int bench_load(const struct ctl_call *call);
 
 int bench_report(const struct ctl_call *call);
 

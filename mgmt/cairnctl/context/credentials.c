@@ -26,8 +26,8 @@ bool credentials_are_issued(const struct ctl_call *call)
 	const char *out = args_option(call, "out");
 
 	return (!out || strcmp(out, "-") != 0) &&
-	       (args_is_command(call, "client add") || args_is_command(call, "client rotate") ||
-		(args_is_command(call, "keys rotate") && args_option(call, "all")));
+	       (args_has_trait(call, CTL_ISSUES_CREDENTIAL) ||
+		(args_has_trait(call, CTL_REISSUES_CREDENTIALS) && args_option(call, "all")));
 }
 
 const char *credentials_name(const char *text)
@@ -99,7 +99,7 @@ int credentials_run(struct ctl_call *call, const json_t *context, const char *ho
 	static const struct ctl_option out = { .name = "out", .value = "PATH|-" };
 	const char *path = args_option(call, "out"), *own = context_credential(context), *text,
 		   *end;
-	bool all = args_is_command(call, "keys rotate");
+	bool all = args_has_trait(call, CTL_REISSUES_CREDENTIALS);
 	int rc, saved = CTL_EXIT_OK;
 
 	if (!path)

@@ -23,18 +23,6 @@
 #include "mgmt/kv/kv_event.h"
 #include "mgmt/os/clock.h"
 
-static bool is_about_members(const struct ctl_call *call)
-{
-	static const char *const paths[] = { "node drain",   "node list",     "node locate",
-					     "node promote", "node register", "node remove",
-					     "node undrain" };
-
-	for (size_t i = 0; i < ARRAY_LEN(paths); i++)
-		if (args_is_command(call, paths[i]))
-			return true;
-	return false;
-}
-
 /* ---- choosing a host ------------------------------------------------------------------------- */
 
 /* Only the owner of a hosted database has the figures for its clients and its log. */
@@ -43,7 +31,7 @@ static bool knows_less_than_owner(const struct ctl_call *call, const json_t *sta
 	const json_t *database;
 	size_t i;
 
-	if (!args_is_command(call, "hosted status"))
+	if (!args_has_trait(call, CTL_ON_OWNER))
 		return false;
 	json_array_foreach(json_object_get(status, CTL_FIELD_HOSTED), i, database)
 	{
@@ -64,7 +52,7 @@ static bool is_good_choice(const struct ctl_call *call, const json_t *status)
 	if (!json_is_true(json_object_get(status, CTL_FIELD_HEALTHY)) ||
 	    !members_state_is(own, CTL_STATE_SERVING))
 		return false;
-	bool names_member = is_about_members(call) && call->argument_count > 0;
+	bool names_member = args_has_trait(call, CTL_MEMBERSHIP) && call->argument_count > 0;
 
 	return !names_member || members_find(status, call->argument[0]) != own;
 }
@@ -150,12 +138,12 @@ static int run_on_one(struct ctl_call *call, json_t *context, const json_t *node
 	if (credentials_are_issued(call))
 		return credentials_run(call, context, choice.host);
 	const json_t *leaving =
-		args_is_command(call, "node remove")
+		args_has_trait(call, CTL_REMOVES_NODE)
 			? pool_keep(json_deep_copy(context_node(context, call->argument[0])))
 			: NULL;
 
 	rc = remote_run(call, choice.host);
-	if (!rc && is_about_members(call) && call->command->effect == CTL_CHANGES)
+	if (!rc && args_has_trait(call, CTL_MEMBERSHIP) && call->command->effect == CTL_CHANGES)
 		(void)choose(call, context, json_object_get(context, "nodes"));
 	if (!rc && leaving)
 		wipe_offer(call, ask_text(leaving, "host", ""), choice.host);
@@ -300,8 +288,7 @@ int route_run(struct ctl_call *call)
 	rc = backup_argument_read_until(call, query_time(call, uses_context ? context : NULL));
 	if (rc)
 		return rc;
-	if (args_is_command(call, "backups restore") &&
-	    backup_source_is_encrypted(call->argument[0]))
+	if (args_has_trait(call, CTL_RESTORES) && backup_source_is_encrypted(call->argument[0]))
 		backup_argument_request()->target = source_cluster(&target.source);
 	rc = uses_context ? run_in_context(call, context, target.need) : run_without_context(call);
 	return target_conclude(call, &target, rc);

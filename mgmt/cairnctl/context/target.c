@@ -31,11 +31,6 @@ struct sources {
 
 /* ---- commands -------------------------------------------------------------------------------- */
 
-static bool is_in(const struct ctl_call *call, const char *group)
-{
-	return strncmp(call->command->path, group, strlen(group)) == 0;
-}
-
 static bool accepts(const struct ctl_call *call, const char *name)
 {
 	for (const struct ctl_option *o = call->command ? call->command->options : NULL;
@@ -45,50 +40,26 @@ static bool accepts(const struct ctl_call *call, const char *name)
 	return false;
 }
 
-static bool asks_for_static_metrics(const struct ctl_call *call)
-{
-	return args_option(call, "list") || args_option(call, "alerts") ||
-	       args_option(call, "dashboard");
-}
-
-static bool is_offline(const struct ctl_call *call)
-{
-	if (args_is_command(call, "metrics"))
-		return call->argument_count > 0 || asks_for_static_metrics(call);
-	if (args_is_command(call, "backups list") || args_is_command(call, "backups verify"))
-		return call->argument_count > 0;
-	return args_is_command(call, "hosted export") && args_option(call, "backup");
-}
-
 static enum target_need need_of(const struct ctl_call *call)
 {
-	if (is_offline(call) || is_in(call, "system "))
-		return NEED_NOTHING;
-	bool is_client_bench = is_in(call, "bench ") && !accepts(call, "hosts");
+	bool is_offline = call->command->is_offline && call->command->is_offline(call);
 
-	if (accepts(call, "endpoints") || args_is_command(call, "kv endpoints") || is_client_bench)
+	if (is_offline || args_has_trait(call, CTL_APPLIANCE))
+		return NEED_NOTHING;
+	if (accepts(call, "endpoints") || args_has_trait(call, CTL_CLIENT))
 		return NEED_ENDPOINTS;
 	if (accepts(call, "hosts"))
 		return NEED_ALL_HOSTS;
 	if (!accepts(call, "socket"))
 		return NEED_NOTHING;
-	return is_in(call, "node ") && strcmp(call->command->arguments, "[NODE]") == 0
-		       ? NEED_NAMED_HOST
-		       : NEED_ANY_HOST;
+	return args_has_trait(call, CTL_ON_NAMED_NODE) ? NEED_NAMED_HOST : NEED_ANY_HOST;
 }
 
 /* A command counts as destructive unless it is known to overwrite, delete and stop nothing. */
 static bool is_destructive(const struct ctl_call *call)
 {
-	static const char *const harmless[] = {
-		"backups list", "backups verify", "elect campaign", "hosted export",
-		"keys export",	"kv endpoints",	  "lease grant",    "lease keep-alive",
-		"lease renew",	"lock",
-	};
-
-	for (size_t i = 0; i < ARRAY_LEN(harmless); i++)
-		if (args_is_command(call, harmless[i]))
-			return false;
+	if (args_has_trait(call, CTL_HARMLESS))
+		return false;
 	return effect_of(call) != CTL_LOOKS && !args_option(call, "dry-run");
 }
 
@@ -96,9 +67,8 @@ static bool can_use(const struct ctl_call *call, const struct source *s)
 {
 	if (s->kind == SOURCE_ENDPOINTS)
 		return need_of(call) == NEED_ENDPOINTS;
-	bool adds_node = args_is_command(call, "node add") || args_is_command(call, "node replace");
-
-	return s->kind != SOURCE_HOST || call->command->effect != CTL_HERE || adds_node;
+	return s->kind != SOURCE_HOST || call->command->effect != CTL_HERE ||
+	       args_has_trait(call, CTL_ADDS_NODE);
 }
 
 /* ---- sources --------------------------------------------------------------------------------- */
@@ -447,7 +417,7 @@ int target_resolve(const struct ctl_call *call, struct target *ret_target)
 				   call->command->path);
 	if (t.need == NEED_NOTHING) {
 		*ret_target = (struct target) { 0 };
-		return args_is_command(call, "lab up") ? check_new_lab(call) : CTL_EXIT_OK;
+		return args_has_trait(call, CTL_CREATES_LAB) ? check_new_lab(call) : CTL_EXIT_OK;
 	}
 	if (args_option(call, "hosts"))
 		chosen_cluster()->host = NULL;

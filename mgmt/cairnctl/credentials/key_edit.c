@@ -117,7 +117,7 @@ static int ask_path(struct key_edit *e)
 	}
 	if (json_array_size(sockets) == 0 && access(CTL_CONFIG_PACKAGED, F_OK) < 0 &&
 	    access(KEY_FILE_DEFAULT, F_OK) < 0 && errno == ENOENT &&
-	    strcmp(e->call->command->path, "keys install") != 0)
+	    !args_has_trait(e->call, CTL_CREATES_KEY_FILE))
 		rc = output_fail(
 			CTL_EXIT_FAILED, ERROR_KEY_FILE_NOT_FOUND,
 			"name a node with --host, save its cluster with cairnctl context set, "

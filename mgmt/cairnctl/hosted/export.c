@@ -116,6 +116,11 @@ static int deliver(int rdb, FILE *out)
 	return bytes == 0 && fflush(out) == 0 ? 0 : -errno;
 }
 
+bool hosted_export_is_offline(const struct ctl_call *call)
+{
+	return args_option(call, "backup") != NULL;
+}
+
 int hosted_command_export(const struct ctl_call *call)
 {
 	static struct backup_output output;

@@ -16,6 +16,9 @@ int hosted_command_snapshot(const struct ctl_call *call);
 int hosted_command_export(const struct ctl_call *call);
 int hosted_command_delete(const struct ctl_call *call);
 
+/* Returns whether a call of `hosted export` reads a backup instead of the cluster. */
+bool hosted_export_is_offline(const struct ctl_call *call);
+
 /* Prints the table of `cairnctl status` from the daemons' statuses, if there is a database. */
 void hosted_print_summary(const struct ctl_call *call, const json_t *answers);
 

@@ -86,6 +86,12 @@ static int print_list(const struct ctl_call *call)
 	return output_table(call, call->format == CTL_TABLE ? some : all, rows);
 }
 
+bool metrics_is_offline(const struct ctl_call *call)
+{
+	return call->argument_count > 0 || args_option(call, "list") ||
+	       args_option(call, "alerts") || args_option(call, "dashboard");
+}
+
 int metrics_show(const struct ctl_call *call)
 {
 	bool list = args_option(call, "list") || call->argument_count > 0;

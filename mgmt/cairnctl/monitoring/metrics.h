@@ -12,4 +12,7 @@
 int metrics_show(const struct ctl_call *call);
 int metrics_api(const struct ctl_call *call);
 
+/* Returns whether a call of `cairnctl metrics` only prints what the metrics table defines. */
+bool metrics_is_offline(const struct ctl_call *call);
+
 #endif

@@ -43,7 +43,7 @@ static void add(char out[AUDIT_TEXT_BYTES], const char *before, const char *word
 /* Returns true if the argument may contain a password, although it is not a VALUE. */
 static bool may_hold_password(const struct ctl_call *call, unsigned index)
 {
-	if (!args_is_command(call, "redis"))
+	if (!args_has_trait(call, CTL_REDIS_COMMAND))
 		return remote_scope_has_url(call);
 	/* A user may have quoted several words as one argument. */
 	return strpbrk(call->argument[0], " \t\n") ||
@@ -94,9 +94,9 @@ static void encode(const char *text, char *out, size_t bytes)
 static bool is_own_record(const struct ctl_call *call)
 {
 	/* A new machine runs no cairnd. The step "keys" reveals secrets, and runs on a member. */
-	if (args_is_command(call, "provision"))
+	if (args_has_trait(call, CTL_PROVISIONING_STEP))
 		return call->argument_count == 0 || strcmp(call->argument[0], "keys") != 0;
-	return strncmp(call->command->path, "system ", 7) == 0;
+	return args_has_trait(call, CTL_APPLIANCE);
 }
 
 /* is_kept: on the disk: a power cut must not leave a change that nobody has made. */

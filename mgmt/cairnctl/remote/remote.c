@@ -378,11 +378,6 @@ static int open_login(struct remote *r)
 	return CTL_EXIT_OK;
 }
 
-static bool reads_records(const struct ctl_call *call)
-{
-	return args_is_command(call, "kv import") || args_is_command(call, "kv export");
-}
-
 /* open_input: what the command line names, and nothing else. */
 static int open_input(struct remote *r, const char *path)
 {
@@ -401,7 +396,7 @@ static int open_input(struct remote *r, const char *path)
 		push_numbers(r, FRAME_OPENED, CHANNEL_INPUT, EACCES, 0);
 		return CTL_EXIT_OK;
 	}
-	bool restores = strcmp(r->call->command->path, "backups restore") == 0;
+	bool restores = args_has_trait(r->call, CTL_RESTORES);
 
 	if (restores && selection_is_partial(r->call)) /* spares the node the whole backup */
 		rc = selection_extract(r->call, &(struct restore_selection) { 0 }, &r->input);
@@ -416,7 +411,8 @@ static int open_input(struct remote *r, const char *path)
 		return CTL_EXIT_OK;
 	}
 	r->credit = REMOTE_FRAME_WINDOW;
-	if (named && reads_records(r->call) && fstat(r->input, &st) == 0 && S_ISREG(st.st_mode))
+	if (named && args_has_trait(r->call, CTL_READS_RECORDS) && fstat(r->input, &st) == 0 &&
+	    S_ISREG(st.st_mode))
 		rc = look(r, path, &known);
 	push_numbers(r, FRAME_OPENED, CHANNEL_INPUT, 0, known);
 	return rc;

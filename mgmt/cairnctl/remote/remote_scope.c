@@ -54,7 +54,7 @@ const char *remote_scope_file(const struct ctl_call *call, enum ctl_naming namin
 
 bool remote_scope_has_url(const struct ctl_call *call)
 {
-	return args_is_command(call, "kv import") && redis_url_is(call->argument[0]);
+	return args_has_trait(call, CTL_URL_ARGUMENT) && redis_url_is(call->argument[0]);
 }
 
 static int check_option(const struct ctl_option *option, enum ctl_role role)
@@ -127,7 +127,7 @@ int remote_scope_check(const struct ctl_call *call, enum ctl_role role)
 			CTL_EXIT_DENIED, "CAIRN-0905",
 			"run the import on your own machine, with --endpoints instead of --host",
 			"this SSH key is not allowed to connect to other servers");
-	if (strcmp(c->path, "hosted create") == 0 && args_option(call, "from") &&
+	if (args_has_trait(call, CTL_URL_IN_FROM) && args_option(call, "from") &&
 	    redis_url_is(args_option(call, "from")))
 		return output_fail(CTL_EXIT_USAGE, "CAIRN-0904",
 				   "run the command on that machine, or pass an RDB file",
