@@ -79,7 +79,7 @@ const char *display_redacted(const char *text, char out[DISPLAY_REDACTED_BYTES])
 {
 	static const char *const about_nodes[] = { "member ", "leader ", "cluster ", "node ",
 						   NULL };
-	static const char *const groups[] = { "kv ", "system ", NULL };
+	static const char *const groups[] = { "backups ", "kv ", "system ", NULL };
 	static const char letters[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ";
 	const char *colon = strstr(text, ": "), *command = colon ? colon + 2 : "";
 	size_t kept = strspn(command, letters);

@@ -326,6 +326,7 @@ NAMES = {
 EVENT = 'event name=operator text="alice: {}"'
 HELPS = {
     "cairnd": (EVENT.format("kv put secret ..."), EVENT.format("restore /home/alice/monday"),
+               EVENT.format("backups restore /home/alice/tuesday"),
                EVENT.format("node drain node2"), "dataplane_started"),
     "setup": ("the disk X has no file node.toml; it has: alice.pub", "Node node0 of cluster",
               "The configuration from the directory /home/alice was applied."),
@@ -354,7 +355,7 @@ def test_bundle(a):
         at = said.find(name)
         expect(at < 0, f"it names {name}: {said[max(0, at - 200):at + 200]}")
     for part in ("somebody: kv put ...", "somebody: kv del ...", "somebody: restore ...",
-                 "somebody: node drain node2",
+                 "somebody: backups restore ...", "somebody: node drain node2",
                  "somebody: system back", "somebody: back: exit code 5", "dataplane_started",
                  "has no file node.toml", "Node node0 of cluster", "systemd[1]: "):
         expect(part in said, f"it helps: {part}: {said[-3000:]}")

@@ -173,6 +173,9 @@ static void keys_and_user_names_are_redacted(void **state)
 	static const char *const cases[][2] = {
 		{ "otto: kv put secret ... --node 1", "somebody: kv put ..." },
 		{ "otto: kv del --prefix secret", "somebody: kv del ..." },
+		{ "otto: backups restore secret.backup", "somebody: backups restore ..." },
+		{ "otto: node drain node2", "somebody: node drain node2" },
+		/* The log may still have events of 0.7.0, which used these spellings. */
 		{ "otto: restore secret.backup", "somebody: restore ..." },
 		{ "otto: member drain node2\" suppressed=3\n", "somebody: member drain node2" },
 		{ "otto: kv", "somebody: kv" },
