@@ -37,7 +37,7 @@ class Played:
         self.revision, self.posts, self.looks = 5, [], 0
         self.story = lambda played: None
         self.more, self.cluster = {}, "0000000000c0ffee"
-        self.kept = None  # whether its log is on the disk; None: it is of an earlier release
+        self.kept = True  # whether its log is on the disk
 
         class Handler(http.server.BaseHTTPRequestHandler):
             def answer(self, body, code=200):
@@ -62,8 +62,7 @@ class Played:
             def do_POST(self):
                 played.posts.append({k: v[0] for k, v in
                                      parse_qs(urlparse(self.path).query).items()})
-                more = {} if played.kept is None else {"record": 1}
-                self.answer({"command": "1", "done": True, "index": "6", **more}, 202)
+                self.answer({"command": "1", "done": True, "index": "6", "record": 1}, 202)
 
             def address_string(self):
                 return "unix"
