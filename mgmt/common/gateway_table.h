@@ -28,7 +28,7 @@ struct gateway_entry {
 	char host[GATEWAY_HOST_BYTES];
 };
 
-/* The part of an entry that 0.7.0 added. It is all zero for a node of an earlier release. */
+/* The rest of an entry, which is kept apart because the layout of gateway_entry is fixed. */
 struct gateway_extra {
 	uint16_t cluster_port, cluster_tls_port; /* the first of each range; 0: none */
 	uint8_t masters, database;		 /* cluster_masters and cluster_database */

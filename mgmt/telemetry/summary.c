@@ -72,8 +72,6 @@ static void make_printable(char *text, size_t bytes)
 
 void summary_check(struct summary *s)
 {
-	if (!memchr(s->version, 0, sizeof(s->version))) /* a long version of an earlier release */
-		s->gateway_extra = (struct gateway_extra) { 0 };
 	make_printable(s->version, sizeof(s->version));
 	make_printable(s->gateway.host, sizeof(s->gateway.host));
 	size_t second = strlen(s->gateway.host) + 1;

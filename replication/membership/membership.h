@@ -122,7 +122,7 @@ enum membership_type {
 	MEMBERSHIP_RESUME = RAFT_TYPE_USER + 24, /* id: the instance that is to trust its disk */
 };
 
-/* Commands of operators (cairnctl member ..., leader ...). */
+/* Commands of operators (cairnctl node ..., leader ...). */
 enum membership_verb {
 	VERB_ADD = 1,	  /* node, want, ip, name, flags (MEMBER_LEARNER), replaces */
 	VERB_PROMOTE = 2, /* node: a learner may become a member */

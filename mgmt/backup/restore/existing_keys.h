@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * existing_keys.h: the keys and versions that a cluster held when `restore --force` started, which
+ * existing_keys.h: the keys and versions that a cluster held when a forced restore started, which
  * are the only ones it may overwrite. If the scan returns a key twice, the first version is kept.
  */
 #ifndef CAIRN_MGMT_KV_EXISTING_KEYS_H

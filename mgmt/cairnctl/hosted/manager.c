@@ -117,7 +117,7 @@ const json_t *manager_database(const json_t *answer, const char *name)
 	return NULL;
 }
 
-/* An earlier release lacks the field, and a later one may have values that this one does not. */
+/* Either side may not know a value that a later release has stored, and then has no text. */
 static bool has_text(const json_t *database, const char *field, const char *text)
 {
 	return !text || strcmp(ask_text(database, field, text), text) == 0;

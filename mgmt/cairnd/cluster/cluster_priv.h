@@ -32,7 +32,7 @@ uint64_t cluster_heard_age_ns(const struct cluster_look *look, uint8_t node);
 uint8_t cluster_heard_set(const struct cluster_look *look);
 uint8_t cluster_living(const struct cluster_look *look);
 
-/* Whether the node counts as a voter although a Raft shard lacks it, as after a drain in 0.1.0. */
+/* Whether the node counts as a voter although a Raft shard lacks it, which old logs can record. */
 bool cluster_lacks_shard_vote(const struct control_status *s, uint8_t node);
 uint8_t cluster_disconnected_from(const struct cluster_look *look, uint8_t node);
 

@@ -98,7 +98,8 @@ def refusals(lab):
     lab.error("CAIRN-0428", 2, "kv", "export", "--keys", "-", data="win0\r\nwin1\r\n")
     lab.error("CAIRN-0428", 2, "kv", "export", "--keys", "-", data="win0\rwin1\r")
     keys = "\ufeffwin0\r\nwin1\r\n".encode()
-    wide = lab.ctl("kv", "export", "--keys", "-", data="win0\n".encode("utf-16"), text=False, code=2)
+    wide = lab.ctl("kv", "export", "--keys", "-", data="win0\n".encode("utf-16"), text=False,
+                   code=2)
     expect("UTF-16" in str(wide.err), f"the error names the encoding: {wide}")
     out = lab.ctl("kv", "export", "--keys", "-", "--keys-format", "tsv,crlf", data=keys,
                   text=False, code=0).out

@@ -174,7 +174,7 @@ def restore_with_writers(lab, directory, newest):
 
 
 def half_forced(lab, data):
-    """Start restore --force with half of its input. Return the process and the last key."""
+    """Start a forced restore with half of its input. Return the process and the last key."""
     first, *_, last = (f"key{int(n[:-200])}" for n in re.findall(rb"key(\d{201,})", data))
     lab.ctl("kv", "put", first, "wrong", code=0)
     child = lab.spawn("backups", "restore", "-", "--force", stdin=subprocess.PIPE,
