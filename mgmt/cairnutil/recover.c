@@ -401,12 +401,13 @@ static int keep(const struct cairnutil_options *o, struct recovery *r)
 	if (r->streams * first(r)->device_bytes >= SLOW_BYTES)
 		fprintf(stderr, "copying the logs to %s (--no-copy skips this step)\n", r->kept);
 	rc = rollback_copy_logs(r->config.node_data, r->streams, r->kept);
-	if (rc < 0)
-		fprintf(stderr,
-			"warning CAIRN-0815: cannot copy the logs in %s: %s; this recovery cannot "
-			"be undone\n",
-			r->config.node_data, strerror(-rc));
-	return 0;
+	if (rc == 0)
+		return 0;
+	return cairnutil_fail(CAIRNUTIL_FAILED, "CAIRN-0815",
+			      "free some space or repair the disk; or pass --no-copy, after which "
+			      "the recovery cannot be undone",
+			      "cannot copy the logs to %s: %s; the logs are unchanged", r->kept,
+			      strerror(-rc));
 }
 
 static void report_key(const uint8_t *key, uint32_t key_bytes, bool is_rolled_back)

@@ -126,6 +126,20 @@ def rehearsed(recovery, copy):
            "two data directories must be a usage error")
 
 
+def without_copy(recovery, copy, output):
+    """If the logs cannot be copied, only --no-copy lets the recovery change them."""
+    recovery.restore(copy)
+    before = recovery.inspect()
+    with open(re.search(r"original logs: (.*);", output)[1] + ".tmp", "w"):
+        pass  # a file in place of the directory for the copy
+    done = recovery.run("--yes")
+    expect(done.returncode == 1 and "CAIRN-0815" in done.stderr and "--no-copy" in done.stderr,
+           f"the recovery must refuse: {done}")
+    expect(recovery.inspect() == before, "the refused recovery has changed the logs")
+    done = recovery.run("--yes", "--no-copy")
+    expect(done.returncode == 0, f"--no-copy failed: {done}")
+
+
 def roll_back(lab, recovery, output):
     """Restoring the saved logs as the output advises returns the node to the old cluster."""
     command = re.search(r"\n +(mv .*/)\n +then set \[cluster\] id back to ([0-9a-f]{16})\n", output)
@@ -149,6 +163,11 @@ def test(build, _):
         rehearsed(recovery, copy)
         output = interrupted(lab, recovery, copy)
         refuses_to_start(lab, recovery)
+        recovered = lab.path("recovered")
+        os.rename(recovery.data, recovered)
+        os.mkdir(recovery.data)
+        without_copy(recovery, copy, output)
+        recovery.restore(recovered)
         roll_back(lab, recovery, output)
 
 
