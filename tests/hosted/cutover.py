@@ -148,7 +148,8 @@ def test(build, args):
     for part in args or ("settings", "writers", "saving", "slow_load", "conversion"):
         with Lab(build) as lab:
             lab.up("--nodes", 1, servers=["valkey"])
-            where = start(lab, lab.newest_redis(), "source")
+            # Valkey 9.1 cannot read every encoding of Redis 7.0.
+            where = start(lab, lab.newest_redis(fallback="valkey"), "source")
             with Client(where) as source:
                 globals()[part](lab, source, where)
             note(f"{part}: passed")

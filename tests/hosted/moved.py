@@ -135,7 +135,8 @@ def move_out(lab, program, queue, database):
 def test(build, args):
     with Lab(build) as lab:
         lab.up()
-        default = lab.newest_redis() if SERVER == "valkey" else "redis"
+        # Redis 7.0 cannot load an export of Valkey.
+        default = lab.newest_redis(fallback="valkey") if SERVER == "valkey" else "redis"
         program, queue = lab.program(args[0] if args else default), Queue()
         move_out(lab, program, queue, move_in(lab, program, queue))
 

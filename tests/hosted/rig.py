@@ -96,9 +96,9 @@ class Lab(resp.Lab):
         expect(found, "valkey-server is not installed; run: ./quickstart test --part hosted")
         return os.path.abspath(found)
 
-    def newest_redis(self):
+    def newest_redis(self, fallback="redis"):
         path = os.path.abspath(os.path.join(self.bin, "../../peers/current/redis-server"))
-        return path if os.path.exists(path) else self.program("redis")
+        return path if os.path.exists(path) else self.program(fallback)
 
     def up(self, *args, servers=None):
         """servers: one per node, like CAIRN_HOSTED_SERVER."""
