@@ -137,7 +137,34 @@ def override(lab):
         client.says([b"1", None, b"2"], "MGET", "first", "set", "last")
 
 
+def changed_encoding(lab):
+    """Valkey 9.1 cannot read a list element of this size that Redis 7.0 has stored."""
+    jobs = [b"x" * 16378, b"next"]
+    lab.up("--nodes", 1, servers=["redis"])
+    database = lab.create("jobs", "--memory", "16MiB")
+    with database.connect() as client:
+        client.says(2, "RPUSH", "queue", *jobs)
+    lab.ctl("hosted", "snapshot", "jobs", code=0)
+    lab.set_hosted(0, server=lab.program("valkey"))
+
+    def is_refused():
+        return "CAIRN-0182" in database.problem(0)
+
+    def serves():
+        report = database.report(0)
+        return report and report.server.startswith("valkey") and answers(
+            database.address(0), "LLEN", "queue") == 2
+
+    until(lambda: is_refused() or serves(), 60, "Valkey refuses or serves the snapshot")
+    if is_refused():
+        lab.set_hosted(0, server=lab.program("redis"))
+    with database.connect() as client:
+        client.says(jobs, "LRANGE", "queue", 0, -1)
+
+
 def test(build, _):
+    with Lab(build) as lab:
+        changed_encoding(lab)
     with Lab(build) as lab:
         override(lab)
     with Lab(build) as lab:

@@ -91,11 +91,19 @@ void host_fail(struct host *h, enum problem_id id, const char *format, ...)
 	fail(h, &problem);
 }
 
+/* A server exits if a snapshot fails its validation. */
+static bool is_validating(const struct host *h)
+{
+	return h->standby.validates && !h->admin.info.has_loaded;
+}
+
 void host_lose_server(struct host *h, enum problem_id id, const char *what)
 {
 	struct waiter waiter = waiter_start(LAST_WORDS_MS, 1);
 	struct problem problem;
 
+	if (is_validating(h))
+		id = PROBLEM_HOSTED_INCOMPATIBLE;
 	do {
 		if (child_has_ended(&h->child, &problem))
 			host_fail(h, id, "%s", problem.text);
@@ -169,7 +177,8 @@ static void take_signal(struct host *h)
 	else if (info.ssi_signo == SIGHUP && is_outdated(h))
 		handover_start(h, HOSTED_ANY_NODE, CTL_EXIT_RESTART);
 	else if (info.ssi_signo == SIGCHLD && child_has_ended(&h->child, &problem))
-		fail(h, &problem);
+		host_fail(h, is_validating(h) ? PROBLEM_HOSTED_INCOMPATIBLE : problem.id, "%s",
+			  problem.text);
 }
 
 static void catch_signals(struct host *h)

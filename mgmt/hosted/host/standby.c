@@ -85,6 +85,13 @@ static void shake_hands(struct host *h)
 
 /* ---- following ---- */
 
+static struct writers read_note(const struct host *h)
+{
+	const struct cairn_log_status *log = cairn_log_status(h->log);
+
+	return writers_decode((struct text) { log->note, log->note_bytes });
+}
+
 static void open_log(struct host *h)
 {
 	char name[HOSTED_TEXT_BYTES], instance[16];
@@ -104,6 +111,15 @@ static void open_log(struct host *h)
 	cluster_poll_log(h);
 }
 
+/* Releases disagree on some encodings. A server loads those unchecked, and crashes at a read. */
+static bool needs_validation(const struct host *h, const struct cairn_log_event *start)
+{
+	const struct writers writers = read_note(h);
+
+	return start->snapshot_bytes != 0 && !h->definition.ignores_errors &&
+	       !writers_own_snapshot(&writers, h->admin.info.release, start->position);
+}
+
 static void start_feed(struct standby *s, const struct cairn_log_event *event)
 {
 	/* An RDB file without keys, whose checksum of zero is not verified. */
@@ -121,12 +137,14 @@ static void start_feed(struct standby *s, const struct cairn_log_event *event)
 		  (unsigned long long)event->position, (unsigned long long)event->snapshot_bytes);
 }
 
-static void take_event(struct standby *s, const struct cairn_log_event *event)
+static void take_event(struct host *h, const struct cairn_log_event *event)
 {
+	struct standby *s = &h->standby;
 	struct text data = { event->data.data, event->data.bytes };
 
 	switch (event->kind) {
 	case CAIRN_LOG_EVENT_START:
+		s->needs_validation = needs_validation(h, event);
 		start_feed(s, event);
 		break;
 	case CAIRN_LOG_EVENT_SNAPSHOT:
@@ -154,6 +172,18 @@ static void queue_part(struct standby *s)
 	s->unqueued = text_from(s->unqueued, bytes);
 }
 
+/* Returns true once the server may receive the snapshot. */
+static bool prepare_server(struct host *h)
+{
+	struct standby *s = &h->standby;
+
+	if (!s->needs_validation)
+		return true;
+	s->validates = s->validates || admin_send(h, "CONFIG SET sanitize-dump-payload yes");
+	s->needs_validation = !s->validates || h->admin.job != ADMIN_IDLE;
+	return !s->needs_validation;
+}
+
 static void follow(struct host *h)
 {
 	struct standby *s = &h->standby;
@@ -164,13 +194,14 @@ static void follow(struct host *h)
 		if (s->unqueued.bytes > 0)
 			queue_part(s);
 		else if (cairn_log_read(h->log, 0, &event) == CAIRN_OK)
-			take_event(s, event);
+			take_event(h, event);
 		else
 			break;
 	}
 	bool is_full = link_unsent(&s->feed) >= FEED_BYTES;
 
-	link_flush(&s->feed);
+	if (prepare_server(h))
+		link_flush(&s->feed);
 	if (has_read)
 		cluster_poll_log(h);
 	s->has_more = (has_read || is_full) && link_unsent(&s->feed) < FEED_BYTES;
@@ -198,13 +229,6 @@ static void measure_lag(struct host *h)
 }
 
 /* ---- server releases ---- */
-
-static struct writers read_note(const struct host *h)
-{
-	const struct cairn_log_status *log = cairn_log_status(h->log);
-
-	return writers_decode((struct text) { log->note, log->note_bytes });
-}
 
 /* The claim publishes the note, so it precedes this server's first record. */
 static void update_note(struct host *h)

@@ -28,6 +28,8 @@ struct standby {
 		diverged; /* the position at which the server first differed from the owner, or 0 */
 	struct admin_info checked; /* the latest INFO whose failed commands have been judged */
 	bool is_relaxed;	   /* the server tries to load snapshots of later releases */
+	bool needs_validation;	   /* the snapshot waits until the server would validate it */
+	bool validates;		   /* the server has been told to do so */
 };
 
 /* Listen for the server on the loopback interface. Returns the port, or a negative errno. */

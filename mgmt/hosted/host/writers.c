@@ -122,3 +122,17 @@ bool writers_are_known(const struct writers *w, uint32_t reader, uint64_t first,
 			return false;
 	return true;
 }
+
+bool writers_own_snapshot(const struct writers *w, uint32_t reader, uint64_t position)
+{
+	bool is_own = false;
+
+	for (const struct writers_span *s = w->span; s < w->span + w->count; s++) {
+		if (s->first > position || s->end < position)
+			continue;
+		if (s->release != reader)
+			return false;
+		is_own = true;
+	}
+	return is_own;
+}

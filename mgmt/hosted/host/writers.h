@@ -43,6 +43,9 @@ void writers_close_others(struct writers *w, uint32_t release, uint64_t end);
 /* Return true if `reader` knows every command that can be at the positions first to last. */
 bool writers_are_known(const struct writers *w, uint32_t reader, uint64_t first, uint64_t last);
 
+/* Return true if no release but `reader` can have written a snapshot at this position. */
+bool writers_own_snapshot(const struct writers *w, uint32_t reader, uint64_t position);
+
 /* Convert the field `release` of struct hosted_owner. */
 uint32_t writers_release_of(uint64_t published);
 

@@ -730,6 +730,10 @@ static void only_the_writer_of_a_position_makes_it_unknown(void **state)
 	assert_true(writers_are_known(&w, VALKEY(0x0901), 200, 300));
 	assert_false(writers_are_known(&w, VALKEY(0x0900), 200, 300));
 	assert_false(writers_are_known(&w, REDIS(0x0a00), 200, 300));
+	assert_false(writers_own_snapshot(&w, VALKEY(0x0901), 150));
+	assert_false(writers_own_snapshot(&w, VALKEY(0x0901), 200));
+	assert_true(writers_own_snapshot(&w, VALKEY(0x0901), 201));
+	assert_false(writers_own_snapshot(&(struct writers) { 0 }, VALKEY(0x0901), 201));
 	for (uint32_t i = 0; i < WRITERS_MAX; i++)
 		take_over(&w, VALKEY(0x0a00) + i, 300 + i);
 	assert_false(writers_are_known(&w, VALKEY(0x0a00), 150, 150));
