@@ -373,6 +373,41 @@ static void two_concurrent_reads(void **state)
 	end();
 }
 
+/* Starts a read of each letter in `keys`, one per step. Returns the steps until all have ended. */
+static uint32_t steps_to_read(const char *keys)
+{
+	const uint32_t count = (uint32_t)strlen(keys);
+	uint32_t steps = 0;
+
+	for (uint32_t ended = 0; ended < count; steps++) {
+		if (steps < count) {
+			const char key[] = { keys[steps], '\0' };
+			struct client_op op = op_of(WIRE_GET, key);
+
+			op.body = read_buffer + (size_t)steps * SMALL_RIG;
+			op.body_bytes = SMALL_RIG;
+			assert_int_equal(client_core_submit(core, &op, rig.now_ns), STATUS_OK);
+		}
+		if (turn()) {
+			assert_int_equal(done.status, STATUS_OK);
+			ended++;
+		}
+	}
+	return steps;
+}
+
+static void reads_of_one_value_do_not_stall(void **state)
+{
+	(void)state;
+	begin(1, ENGINE_HERMES);
+	for (char key[] = "a"; key[0] <= 'd'; key[0]++)
+		assert_int_equal(put(key, 1, SMALL_RIG), STATUS_OK);
+	uint32_t separate = steps_to_read("abcd");
+
+	assert_in_range(steps_to_read("aaaa"), 1, separate);
+	end();
+}
+
 /* A node crashes halfway through an upload. The client fails over, and the update runs once. */
 static void failover_during_upload(void **state)
 {
@@ -942,6 +977,7 @@ int main(void)
 		cmocka_unit_test(queued_operations_need_no_retransmission),
 		cmocka_unit_test_prestate(queued_operations_need_no_retransmission, &raft),
 		cmocka_unit_test(two_concurrent_reads),
+		cmocka_unit_test(reads_of_one_value_do_not_stall),
 		cmocka_unit_test(failover_during_upload),
 		cmocka_unit_test_prestate(failover_during_upload, &raft),
 		cmocka_unit_test(lagging_node_skips_freed_bodies),
