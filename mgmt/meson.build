@@ -123,6 +123,7 @@ cjson_object = custom_target('cjson', output: 'cjson.o',
 redis_deps = [mgmt_dep, cairn_dep, client_core_dep, openssl_dep, lua_dep, cc.find_library('m')]
 # The gateway's storage layout, which imports from Redis also need.
 redis_layout_lib = static_library('redis_layout', redis_layout_sources, include_directories: root)
+redis_layout_dep = declare_dependency(link_with: redis_layout_lib, dependencies: openssl_dep)
 redis_lib = static_library('redis', redis_sources, cjson_object, link_with: redis_layout_lib,
   include_directories: root, dependencies: redis_deps)
 redis_dep = declare_dependency(link_with: redis_lib, dependencies: redis_deps)

@@ -5,19 +5,13 @@
 #include "replication/core/transfer/pieces.h"
 #include "storage/record.h"
 
-/*
- * A body's first allocation holds `struct body`, followed by the data if it fits, and otherwise by
- * the slot numbers of the fragments. If those do not fit either, it holds the slot numbers of
- * indirect lists.
- */
-#define DIRECT_MAX (BODY_INLINE_BYTES / (uint32_t)sizeof(uint32_t))
-#define LIST_MAX   (PIECE_BYTES / (uint32_t)sizeof(uint32_t))
 #define SLOT_BYTES 480u	 /* minimum memory per slot, reached with a 1-byte last fragment */
 #define HEAD_BYTES 2048u /* maximum memory per hash chain */
 
 _Static_assert(PIECE_BYTES == UPDATE_BYTES_MAX, "a piece has the largest place");
 _Static_assert(sizeof(struct body) % 8 == 0 && BLOB_UNIT % 8 == 0, "aligned");
-_Static_assert((PIECES_MAX + LIST_MAX - 1) / LIST_MAX <= DIRECT_MAX, "two levels will do");
+_Static_assert((PIECES_MAX + BODY_LIST_MAX - 1) / BODY_LIST_MAX <= BODY_DIRECT_MAX,
+	       "two levels will do");
 
 static uint32_t slots_for(uint64_t blob_bytes)
 {
@@ -219,9 +213,9 @@ static uint32_t *slot_at(const struct bodies *b, uint32_t body, uint32_t pieces,
 {
 	uint32_t *list = list_at(b, body);
 
-	if (pieces <= DIRECT_MAX)
+	if (pieces <= BODY_DIRECT_MAX)
 		return &list[piece];
-	return (uint32_t *)(void *)b->slots[list[piece / LIST_MAX]] + piece % LIST_MAX;
+	return (uint32_t *)(void *)b->slots[list[piece / BODY_LIST_MAX]] + piece % BODY_LIST_MAX;
 }
 
 /* Frees the first `count` fragments, the first `lists` lists and the header. */
@@ -236,14 +230,9 @@ static void free_parts(struct bodies *b, uint32_t body, uint32_t count, uint32_t
 	slot_free(b, body);
 }
 
-static uint32_t lists_of(uint32_t pieces)
-{
-	return pieces <= DIRECT_MAX ? 0 : (pieces + LIST_MAX - 1) / LIST_MAX;
-}
-
 static uint32_t first_bytes(uint32_t bytes)
 {
-	uint32_t pieces = pieces_of(bytes), slots = lists_of(pieces);
+	uint32_t pieces = pieces_of(bytes), slots = body_lists_of(pieces);
 
 	if (is_inline(bytes))
 		return (uint32_t)sizeof(struct body) + bytes;
@@ -253,10 +242,11 @@ static uint32_t first_bytes(uint32_t bytes)
 /* Allocates the lists and fragments. On failure, frees the whole body and returns false. */
 static bool fill(struct bodies *b, uint32_t body, uint32_t bytes)
 {
-	uint32_t pieces = is_inline(bytes) ? 0 : pieces_of(bytes), lists = lists_of(pieces), slot;
+	uint32_t pieces = is_inline(bytes) ? 0 : pieces_of(bytes), lists = body_lists_of(pieces),
+		 slot;
 
 	for (uint32_t i = 0; i < lists; i++) {
-		slot = slot_alloc(b, LIST_MAX * (uint32_t)sizeof(uint32_t));
+		slot = slot_alloc(b, BODY_LIST_MAX * (uint32_t)sizeof(uint32_t));
 		if (slot == BODY_NONE) {
 			free_parts(b, body, 0, i);
 			return false;
@@ -462,7 +452,7 @@ void body_free(struct bodies *b, uint32_t body)
 		b->spilled_bytes -= bytes;
 		pieces = 0;
 	}
-	free_parts(b, body, pieces, lists_of(pieces));
+	free_parts(b, body, pieces, body_lists_of(pieces));
 }
 
 /* ---- owners ---------------------------------------------------------------------------------- */

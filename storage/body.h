@@ -51,6 +51,20 @@ struct body {
 #define BODY_INLINE_BYTES (UPDATE_BYTES_MAX - (uint32_t)sizeof(struct body))
 #define BODY_PRESENT	  0x80000000u /* flag in a fragment's slot number */
 
+/*
+ * A body's first allocation holds `struct body`, followed by the data if it fits, and otherwise by
+ * the slot numbers of the fragments. If those do not fit either, it holds the slot numbers of
+ * indirect lists.
+ */
+#define BODY_DIRECT_MAX (BODY_INLINE_BYTES / (uint32_t)sizeof(uint32_t))
+#define BODY_LIST_MAX	(PIECE_BYTES / (uint32_t)sizeof(uint32_t))
+
+/* Returns the number of indirect lists of a body with this many fragments. */
+static inline uint32_t body_lists_of(uint32_t pieces)
+{
+	return pieces <= BODY_DIRECT_MAX ? 0 : (pieces + BODY_LIST_MAX - 1) / BODY_LIST_MAX;
+}
+
 struct bodies {
 	struct blob_pool *pool;
 	uint8_t **slots; /* allocations by number; 0 is unused */

@@ -301,7 +301,8 @@ const struct config_key config_keys[] = {
 	{ "redis", "memory_bytes", CONFIG_SIZE, AT(redis_memory_bytes), .min = MIB(16),
 	  .max = GIB(1024), .value = "\"256MiB\"",
 	  .help = "Memory limit for all connections combined. Above it, the gateway closes the\n"
-		  "largest connection, starting with clients that have stopped reading." },
+		  "largest connection, starting with clients that have stopped reading. Copies\n"
+		  "of frequently read large values use up to a quarter as much again." },
 	{ "redis", "endpoints", CONFIG_TEXT, AT(redis_endpoints), .value = "\"\"",
 	  .help = "Node endpoints for the gateway, in node ID order and in the format of\n"
 		  "CAIRN_ENDPOINTS. If empty, the gateway uses the local dataplane's port, and\n"

@@ -69,4 +69,10 @@ static inline uint64_t footprint_advised_disk_bytes(const struct config *c)
 /* Sets the sizes of a worker's tables and buffers. Add any new size here, so that it is counted. */
 void footprint_set_tables(struct worker_config *w);
 
+/* Returns the most memory that the gateway's threads together use for copies of large values. */
+static inline uint64_t footprint_gateway_cache_bytes(const struct config *c)
+{
+	return c->redis_memory_bytes / 4;
+}
+
 #endif

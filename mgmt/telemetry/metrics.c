@@ -195,9 +195,8 @@ const struct metric metrics[] = {
 	{ NULL, "cairn_redis_direct_fallbacks_total", METRIC_COUNTER, "", "reason",
 	  "Direct read fallbacks",
 	  "Direct reads that fell back to a request, by reason: changing (update in flight or "
-	  "lock), "
-	  "unsupported (TTL, above 16 KiB, rarely an absent key), unavailable (no local read "
-	  "lease).",
+	  "lock), unsupported (about to expire, over 1 MiB in one command, rarely an absent key), "
+	  "unavailable (no local read lease).",
 	  NULL },
 	{ NULL, "cairn_redis_auth_failures_total", METRIC_COUNTER, "", "", NULL,
 	  "Logins with a wrong user name or password.", NULL },

@@ -88,6 +88,7 @@ static void open_process(uint8_t index)
 	memset(p, 0, sizeof(*p));
 	p->config.node_id = index;
 	p->config.redis_threads = 1;
+	p->config.redis_memory_bytes = 64u << 10; /* so that cached values are displaced */
 	p->config.cluster_reads = plan.is_virtual ? CONFIG_READS_CONFIRMED : CONFIG_READS_LEASE;
 	system_enter(index);
 	p->gateway.settings = (struct settings) { .timeout_ms = plan.timeout_ms,
@@ -124,6 +125,7 @@ void gateways_end(void)
 			network_detach(p->backend.handle[h]);
 			cairn_close(p->backend.handle[h]);
 		}
+		value_cache_clear(&p->backend.store.cache);
 		free(p->backend.store.scratch);
 	}
 }

@@ -3,7 +3,7 @@
 gateway_sim_sources = files('clients.c', 'faults.c', 'gateways.c', 'history.c', 'main.c', 'model.c',
   'network.c', 'nodes.c', 'op.c', 'run.c', 'system.c', 'workload.c',
   '../../mgmt/redis/server/barrier.c', '../../mgmt/redis/server/cluster.c',
-  '../../mgmt/redis/server/local_store.c')
+  '../../mgmt/redis/server/local_store.c', '../../mgmt/redis/server/value_cache.c')
 
 # system.c, network.c and gateways.c replace these functions.
 gateway_sim_link_args = '-Wl,--wrap=' + ',--wrap='.join([

@@ -97,7 +97,9 @@ mutant_extra_sources = {
   'backup_years': backup_rules,
   'blockdev_file': files('../../storage/blockdev_file.c', '../../storage/blockdev_make.c',
     '../../storage/io_core.c', '../../storage/io_thread.c', '../../storage/medium.c'),
-  'local_store': files('../../mgmt/redis/server/local_store.c', '../../mgmt/common/liveness.c'),
+  'local_store': files('../../mgmt/redis/server/local_store.c', '../../mgmt/common/liveness.c',
+    '../../mgmt/redis/server/value_cache.c', '../../mgmt/redis/data/field_index.c',
+    '../../mgmt/redis/resp/table.c'),
   'replicated_log': files('../../mgmt/kv/log/log_segments.c'),
   'key_sync': files('../../mgmt/credentials/key_sync.c', '../../mgmt/credentials/key_history.c',
     '../../mgmt/credentials/paxos.c'),
@@ -124,6 +126,7 @@ foreach name : mutant_units
     link_args: '-Wl,--wrap=main', override_options: unit_options,
     c_args: '-DSOURCE_ROOT="' + repo_dir + '"', dependencies: [mutant_dep, cmocka_dep,
       liburing_dep, dependency('threads'), name in ['slow', 'trace'] ? telemetry_dep : [],
+      name == 'local_store' ? redis_layout_dep : [],
       name in ['key_sync', 'local_store', 'salvage', 'salvage_conflicts', 'salvage_sessions',
         'service_survivors', 'survivor'] ? mgmt_after_dep : []])
 endforeach

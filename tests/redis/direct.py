@@ -91,11 +91,19 @@ def commands(lab):
         counts("direct_reads", None, "GET", table)
         counts("direct_reads", 0, "EXISTS", table)
         large = bytes(i % 251 for i in range(16384))
-        client.says("OK", "SET", text, large + b"x")
-        counts("direct_fallbacks_unsupported", large + b"x", "GET", text)
+        largest = large * 64
+        client.says("OK", "SET", text, largest)
+        counts("direct_fallbacks_unsupported", [b"1"] + [largest] * 18, "MGET", key, *[text] * 18)
+        for _ in range(3):  # the third read finds the value in the cache
+            counts("direct_reads", largest, "GET", text)
+        counts("direct_reads", [b"1", largest, largest], "MGET", key, text, text)
+        expect(client.many([("GET", text)] * 100) == [largest] * 100, "a pipeline of 100 MiB")
+        for version in b"old", b"new":
+            client.many([("HSET", table, *(word for i in range(2000) for word in (i, version)))])
+            for _ in range(3):
+                counts("direct_reads", [version, None] * 6, "HMGET", table, *[1999, 2000] * 6)
+                counts("direct_reads", 2000, "HLEN", table)
         client.says("OK", "SET", text, large)
-        counts("direct_reads", [b"1"] + [large] * 4, "MGET", key, *[text] * 4)
-        counts("direct_fallbacks_unsupported", [b"1"] + [large] * 5, "MGET", key, *[text] * 5)
         expect(client.many([("GET", text)] * 5000) == [large] * 5000, "a pipeline of large reads")
         for value, *options in ((b"x" * 1024,), (b"y" * 1024, "EX", 1000), (b"timed", "EX", 1000),
                                 (b"dated", "EXAT", 4000000000), (large[:1400],),

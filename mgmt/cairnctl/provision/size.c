@@ -160,7 +160,8 @@ static int show(const struct ctl_call *call, const struct demand *d, const struc
 		const char *options)
 {
 	struct footprint f = footprint_of(c);
-	uint64_t gateway = config_has_redis(c) ? c->redis_memory_bytes : 0;
+	uint64_t gateway =
+		config_has_redis(c) ? c->redis_memory_bytes + footprint_gateway_cache_bytes(c) : 0;
 	uint64_t ram = f.total + gateway + d->server_bytes, disk = footprint_advised_disk_bytes(c);
 	const struct {
 		const char *field, *label;
@@ -170,7 +171,7 @@ static int show(const struct ctl_call *call, const struct demand *d, const struc
 		{ "store_bytes", "  keys, values and indexes", f.stores },
 		{ "table_bytes", "  tables for clients and requests", f.tables },
 		{ "program_bytes", "  programs and frame buffers", f.programs },
-		{ "gateway_bytes", "  Redis connections", gateway },
+		{ "gateway_bytes", "  Redis connections and cache", gateway },
 		{ "hosted_bytes", "  hosted servers, during snapshots", d->server_bytes },
 		{ "disk_bytes", "Disk", disk },
 		{ "log_bytes", "  logs and spill files", footprint_disk_bytes(c) },

@@ -17,9 +17,6 @@ call_function hashes_get, hashes_mget, hashes_exists, hashes_strlen, hashes_leng
 	hashes_scan, hashes_random, hashes_set, hashes_setnx, hashes_del, hashes_incr,
 	hashes_incrbyfloat;
 
-/* Look up a field. Returns false if it is absent. */
-bool hashes_find(struct text hash, struct text name, struct text *ret_value);
-
 /*
  * Write `count` name-value pairs to the first key. Returns the number of new fields, or -1 with an
  * error reply.

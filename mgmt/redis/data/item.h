@@ -47,6 +47,7 @@ struct item {
 	struct text value; /* points into `own`, or to memory that outlives the item */
 	struct item_expiry deadline;
 	struct buffer own;
+	const struct field_index *fields; /* of a hash that is only read; may be NULL */
 
 	size_t work; /* estimated CPU time, in ns, of commands that scanned the value */
 };

@@ -337,6 +337,7 @@ static void a_chunk_is_checked_when_it_spills(void **state)
 static void a_direct_read_detects_spilling(void **state)
 {
 	struct store_reader r;
+	struct store_payload payload;
 	struct store_copy copy;
 	struct entry *e;
 
@@ -347,11 +348,12 @@ static void a_direct_read_detects_spilling(void **state)
 				      store_size(&worker()->base.config.store)));
 	assert_int_equal(store_reader_copy(&r, e->hash, e->blob, e->key_bytes, got, &copy),
 			 STORE_READ_LARGE);
-	assert_int_equal(store_reader_copy_large(&r, got, &copy), STORE_READ_OK);
+	assert_true(store_reader_find_large(&r, &copy, &payload));
+	assert_true(store_reader_copy_large(&payload, got));
 	assert_true(body_spill(bodies(0), body_of(0)));
-	assert_false(store_reader_is_unchanged(&copy));
+	assert_false(store_reader_copy_large(&payload, got));
 	store_reader_copy(&r, e->hash, e->blob, e->key_bytes, got, &copy);
-	assert_int_equal(store_reader_copy_large(&r, got, &copy), STORE_READ_CHANGING);
+	assert_false(store_reader_find_large(&r, &copy, &payload));
 }
 
 int main(void)

@@ -4,6 +4,7 @@
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 #include <cmocka.h>
@@ -13,14 +14,16 @@
 
 #include "mgmt/common/liveness.h"
 #include "mgmt/redis/server/local_store.h"
+#include "mgmt/redis/store/layout.h"
 #include "replication/core/slot.h"
 #include "replication/core/txn/sequence.h"
 #include "storage/store.h"
 #include "tests/unit/mgmt/robust_lists.h"
 #include "tests/unit/storage/large_value.h"
 
-#define WORKERS 2u
-#define SHARDS	4u
+#define CACHE_BYTES (1u << 20)
+#define WORKERS	    2u
+#define SHARDS	    4u
 
 /* One key of each shard, in shard order. Its value is its name. */
 static char names[SHARDS][2];
@@ -49,7 +52,7 @@ static uint16_t add_key(const uint8_t *key, uint32_t bytes)
 static int set_up(void **state)
 {
 	const struct store_config config = { .keys_max = 64,
-					     .blob_bytes = 1 << 16,
+					     .blob_bytes = 4 << 20,
 					     .shard_count = SHARDS };
 	uint64_t bytes = round_up(store_size(&config), 64);
 
@@ -63,7 +66,7 @@ static int set_up(void **state)
 	for (uint8_t name = 'a'; name <= 'z'; name++)
 		names[add_key(&name, 1)][0] = (char)name;
 	memset(passed, 0, sizeof(passed));
-	local_store_init(&local, NULL, passed);
+	local_store_init(&local, NULL, passed, CACHE_BYTES);
 	local.mapping = &mapping;
 	memset(&control, 0, sizeof(control));
 	assert_int_equal(liveness_init(&control.liveness, WORKERS), 0);
@@ -77,6 +80,7 @@ static int tear_down(void **state)
 	liveness_drop(&control.liveness, 0);
 	for (uint32_t i = 0; i < WORKERS; i++)
 		free(stores[i]);
+	value_cache_clear(&local.cache);
 	free(local.scratch);
 	return 0;
 }
@@ -252,29 +256,147 @@ static void a_key_that_may_have_expired_is_not_read(void **state)
 	assert_int_equal(read_shards(1), BACKEND_DIRECT_UNSUPPORTED);
 }
 
-static void a_command_copies_at_most_64_kib(void **state)
+static struct text name_of(uint32_t shard)
 {
-	static const uint8_t value[STORE_READER_LARGE_BYTES] = { 1, 2, 3 };
-	const uint8_t *key = (const uint8_t *)names[0];
-	struct entry *e = store_find(stores[0], store_hash(stores[0], key, 1), key, 1);
-	const struct text name = { key, 1 };
-	struct text keys[] = { name, name, name, name, name, name, name, name, name };
+	return (struct text) { (const uint8_t *)names[shard], 1 };
+}
+
+/* The shard must belong to worker 0. */
+static struct entry *entry_of(uint32_t shard)
+{
+	const uint8_t *key = name_of(shard).data;
+
+	return store_find(stores[0], store_hash(stores[0], key, 1), key, 1);
+}
+
+static struct text read_one(uint32_t shard)
+{
+	struct text value = name_of(shard);
+
+	assert_int_equal(read_keys(&value, 1), BACKEND_DIRECT_OK);
+	return value;
+}
+
+static void a_command_copies_at_most_1_mib(void **state)
+{
+	static const uint8_t value[BODY_BYTES_MAX / 4] = { 1, 2, 3 };
+	const struct text name = name_of(0);
+	struct text keys[] = { name, name, name, name, name };
 
 	(void)state;
-	large_value_put(stores[0], e, value, sizeof(value));
-	assert_int_equal(read_keys(keys, 4), BACKEND_DIRECT_OK);
+	large_value_put(stores[0], entry_of(0), value, sizeof(value));
+	assert_int_equal(read_keys(keys, 5), BACKEND_DIRECT_UNSUPPORTED);
+	assert_int_equal(leading, 4);
 	for (uint32_t i = 0; i < 4; i++)
 		assert_memory_equal(keys[i].data, value, sizeof(value));
-	assert_int_equal(read_keys(keys + 4, 5), BACKEND_DIRECT_UNSUPPORTED);
-	assert_int_equal(leading, 4);
-	for (uint32_t i = 4; i < 8; i++)
-		assert_memory_equal(keys[i].data, value, sizeof(value));
+}
+
+static void a_command_returns_a_bounded_amount_of_cached_values(void **state)
+{
+	static const uint8_t value[BODY_BYTES_MAX / 2] = { 1, 2, 3 };
+	struct text keys[40];
+
+	(void)state;
+	large_value_put(stores[0], entry_of(0), value, sizeof(value));
+	for (uint32_t i = 0; i < ARRAY_LEN(keys); i++) {
+		(void)read_one(0);
+		keys[i] = name_of(0);
+	}
+	assert_int_equal(read_keys(keys, ARRAY_LEN(keys)), BACKEND_DIRECT_UNSUPPORTED);
+	assert_int_equal(leading, 33);
+}
+
+static void a_cached_value_is_never_stale(void **state)
+{
+	uint8_t value[5000];
+
+	(void)state;
+	for (uint8_t round = 0; round < 3; round++) {
+		large_value_put(stores[0], entry_of(0), memset(value, round, sizeof(value)),
+				sizeof(value));
+		for (uint32_t reads = 0; reads < 4; reads++) {
+			struct text read = read_one(0);
+
+			assert_memory_equal(read.data, value, sizeof(value));
+			assert_int_equal(local_store_cached(&local, read) != NULL, reads >= 2);
+		}
+	}
+	store_allow_readers(stores[0], 0, 0, false);
+	assert_int_equal(read_shards(1), BACKEND_DIRECT_UNAVAILABLE);
+}
+
+static void the_least_recently_used_values_leave_the_cache(void **state)
+{
+	static const uint8_t value[CACHE_BYTES / 3] = { 1, 2, 3 };
+
+	(void)state;
+	large_value_put(stores[0], entry_of(2), value, sizeof(value));
+	(void)read_one(2);
+	(void)read_one(2);
+	for (uint32_t round = 0; round < 10; round++) {
+		large_value_put(stores[0], entry_of(0), value, sizeof(value));
+		(void)read_one(0);
+		(void)read_one(0);
+		assert_non_null(local_store_cached(&local, read_one(2)));
+		assert_true(local.cache.bytes <= CACHE_BYTES);
+	}
+}
+
+static void a_payload_id_is_valid_only_for_its_key(void **state)
+{
+	const struct reference reference = { { 1, 1 }, 3, 0 };
+	const struct value_id own = value_id_of(1, &reference), other = value_id_of(2, &reference);
+
+	(void)state;
+	value_cache_offer(&local.cache, &own, (const uint8_t *)"own");
+	value_cache_offer(&local.cache, &own, (const uint8_t *)"own");
+	assert_non_null(value_cache_find(&local.cache, &own));
+	assert_null(value_cache_find(&local.cache, &other));
+}
+
+static void a_cached_hash_has_an_index(void **state)
+{
+	struct buffer fields = { 0 }, stored = { 0 };
+	struct text value;
+	struct item item;
+	char name[16];
+
+	(void)state;
+	for (uint32_t i = 0; i < 2000; i++) {
+		snprintf(name, sizeof(name), "f%u", i % 1000);
+		buffer_add_field(&fields, text_of(name));
+		buffer_add_field(&fields, text_of(i < 1000 ? name + 1 : "repeated"));
+	}
+	item_init(&item);
+	item.type = ITEM_HASH;
+	item.value = buffer_text(&fields);
+	value = layout_encode(&item, name_of(0), false, &stored);
+	large_value_put(stores[0], entry_of(0), value.data, (uint32_t)value.bytes);
+	(void)read_one(0);
+	(void)read_one(0);
+	const struct field_index *x = &local_store_cached(&local, read_one(0))->fields;
+
+	for (uint32_t i = 0; i < 2000; i++) {
+		snprintf(name, sizeof(name), "f%u", i);
+		assert_int_equal(field_index_find(x, text_of(name), &value), i < 1000);
+		assert_true(i >= 1000 || text_equal(value, text_of(name + 1)));
+	}
+	buffer_free(&fields);
+	buffer_free(&stored);
 }
 
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test_setup_teardown(a_command_copies_at_most_64_kib, set_up, tear_down),
+		cmocka_unit_test_setup_teardown(a_command_copies_at_most_1_mib, set_up, tear_down),
+		cmocka_unit_test_setup_teardown(a_command_returns_a_bounded_amount_of_cached_values,
+						set_up, tear_down),
+		cmocka_unit_test_setup_teardown(a_cached_value_is_never_stale, set_up, tear_down),
+		cmocka_unit_test_setup_teardown(the_least_recently_used_values_leave_the_cache,
+						set_up, tear_down),
+		cmocka_unit_test_setup_teardown(a_payload_id_is_valid_only_for_its_key, set_up,
+						tear_down),
+		cmocka_unit_test_setup_teardown(a_cached_hash_has_an_index, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(a_key_that_may_have_expired_is_not_read, set_up,
 						tear_down),
 		cmocka_unit_test_setup_teardown(every_shard_needs_its_lease, set_up, tear_down),

@@ -222,7 +222,7 @@ static void try_all(const struct route *route, bool has_neighbours, struct buffe
 
 static void compare(const struct route *route, struct text alone, struct text together)
 {
-	struct text one, other;
+	struct text one = { 0 }, other = { 0 };
 
 	SAMPLE_FOREACH (row, sample) {
 		assert_true(buffer_take_field(&alone, &one));

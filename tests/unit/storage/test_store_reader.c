@@ -16,28 +16,41 @@
 #include "tests/sim/rng.h"
 #include "tests/unit/storage/large_value.h"
 
-#define KEYS	   400u
-#define BLOB_BYTES (160u << 10)
-#define UPDATES	   150000u
+#define KEYS	    400u
+#define BLOB_BYTES  (160u << 10)
+#define LARGE_BYTES (16u << 10)
+#define UPDATES	    150000u
 
 static struct store *store;
 static uint64_t store_bytes;
 static struct store_reader reader;
 static struct store_copy copy;
-static uint8_t buffer[2 * STORE_READER_LARGE_BYTES];
+static struct store_payload payload;
+static uint8_t buffer[BODY_BYTES_MAX];
 static atomic_bool writer_done;
 
-static int set_up(void **state)
+static int set_up_with(uint64_t blob_bytes)
 {
 	const struct store_config config = { .keys_max = 4 * KEYS,
-					     .blob_bytes = BLOB_BYTES,
+					     .blob_bytes = blob_bytes,
 					     .seed = 7 };
 
-	(void)state;
 	atomic_store(&writer_done, false);
 	store_bytes = round_up(store_size(&config), 64);
 	store = store_init(memset(aligned_alloc(64, store_bytes), 0, store_bytes), &config);
 	return !store_reader_init(&reader, store, store_bytes);
+}
+
+static int set_up(void **state)
+{
+	(void)state;
+	return set_up_with(BLOB_BYTES);
+}
+
+static int set_up_large(void **state)
+{
+	(void)state;
+	return set_up_with(4 * BODY_BYTES_MAX);
 }
 
 static int tear_down(void **state)
@@ -78,7 +91,10 @@ static enum store_read read_key(uint32_t key)
 		return result;
 	for (enum store_prefetch step = 0; step <= STORE_PREFETCH_BYTES; step++)
 		store_reader_prefetch_large(&reader, &copy, step);
-	return store_reader_copy_large(&reader, buffer, &copy);
+	return store_reader_find_large(&reader, &copy, &payload) &&
+			       store_reader_copy_large(&payload, buffer)
+		       ? STORE_READ_OK
+		       : STORE_READ_CHANGING;
 }
 
 static void expect_read(uint32_t key, const char *value)
@@ -123,7 +139,7 @@ static void only_settled_plain_values_are_read(void **state)
 	v = value_with(plain, &(struct deadline) { .due_ms = 5 }, room);
 	put(1, v.data, v.bytes, v.flags);
 	expect_read(1, "one");
-	reference_encode(room, &(struct reference) { .bytes = STORE_READER_LARGE_BYTES + 1 });
+	reference_encode(room, &(struct reference) { .bytes = BODY_BYTES_MAX + 1 });
 	put(1, room, META_REFERENCE_BYTES, ENTRY_META);
 	assert_int_equal(read_key(1), STORE_READ_UNSUPPORTED);
 	put(1, "one", 3, ENTRY_TOMBSTONE);
@@ -329,7 +345,7 @@ static uint8_t byte_of(uint32_t key, uint32_t bytes)
 
 static uint32_t put_large(uint32_t key, uint32_t bytes)
 {
-	uint8_t value[STORE_READER_LARGE_BYTES];
+	uint8_t value[LARGE_BYTES];
 
 	return large_value_put(store, entry_of(key, 0), memset(value, byte_of(key, bytes), bytes),
 			       bytes);
@@ -337,7 +353,7 @@ static uint32_t put_large(uint32_t key, uint32_t bytes)
 
 static void large_values_of_every_length_are_read(void **state)
 {
-	uint8_t value[STORE_READER_LARGE_BYTES];
+	uint8_t value[LARGE_BYTES];
 
 	(void)state;
 	for (uint32_t i = 0; i < sizeof(value); i++)
@@ -350,6 +366,31 @@ static void large_values_of_every_length_are_read(void **state)
 		assert_int_equal(memcmp(copy.value, value, bytes), 0);
 		assert_true(store_reader_is_unchanged(&copy));
 	}
+}
+
+static void values_with_indirect_lists_are_read(void **state)
+{
+	static uint8_t value[BODY_BYTES_MAX];
+	const uint32_t edges[] = { BODY_DIRECT_MAX * PIECE_BYTES, BODY_LIST_MAX * PIECE_BYTES,
+				   2 * BODY_LIST_MAX * PIECE_BYTES, BODY_BYTES_MAX - 1 };
+	struct bodies *b = store_bodies(store);
+	uint32_t body = BODY_NONE;
+
+	(void)state;
+	for (uint32_t i = 0; i < sizeof(value); i++)
+		value[i] = (uint8_t)(i % 251);
+	for (uint32_t i = 0; i < 2 * ARRAY_LEN(edges); i++) {
+		uint32_t bytes = edges[i / 2] + i % 2;
+
+		body = large_value_put(store, entry_of(1, 0), value, bytes);
+		assert_int_equal(read_key(1), STORE_READ_OK);
+		assert_int_equal(copy.value_bytes, bytes);
+		assert_int_equal(memcmp(copy.value, value, bytes), 0);
+	}
+	uint32_t list = load_u32((const uint8_t *)(body_at(b, body) + 1));
+
+	blob_pool_move(b->pool, BLOB_SHARED | list, &b->slots[list], b->slots[list]);
+	assert_false(store_reader_copy_large(&payload, buffer));
 }
 
 static void only_the_entrys_intact_payload_is_read(void **state)
@@ -396,9 +437,9 @@ static void a_moved_payload_is_detected(void **state)
 	(void)state;
 	for (uint32_t slot = body; slot <= body + pieces_of(3000); slot++) {
 		assert_int_equal(read_key(1), STORE_READ_OK);
-		assert_true(store_reader_is_unchanged(&copy));
+		assert_true(store_reader_copy_large(&payload, buffer));
 		blob_pool_move(b->pool, BLOB_SHARED | slot, &b->slots[slot], b->slots[slot]);
-		assert_false(store_reader_is_unchanged(&copy));
+		assert_false(store_reader_copy_large(&payload, buffer));
 	}
 }
 
@@ -409,8 +450,7 @@ static void *write_large_values(void *argument)
 
 	for (uint32_t i = 0; i < UPDATES; i++) {
 		uint32_t key = (uint32_t)rng_below(rng, i % 2 ? 4 : KEYS);
-		uint32_t bytes =
-			1 + (uint32_t)rng_below(rng, i % 5 ? 3000 : STORE_READER_LARGE_BYTES);
+		uint32_t bytes = 1 + (uint32_t)rng_below(rng, i % 5 ? 3000 : LARGE_BYTES);
 
 		if ((put_large(key, bytes) == BODY_NONE || i % 16 == 1) && entry_of(key, 0))
 			store_remove(store, entry_of(key, 0));
@@ -513,6 +553,8 @@ int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test_setup_teardown(values_with_indirect_lists_are_read, set_up_large,
+						tear_down),
 		TEST(only_settled_plain_values_are_read),
 		TEST(a_new_entry_is_detected),
 		TEST(a_present_key_is_never_absent),
