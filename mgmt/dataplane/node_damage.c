@@ -195,24 +195,26 @@ static int check_extent(const struct node_worker *w, const char *path)
 	return -ERESTART;
 }
 
-int node_damage_check_tail(const struct node_worker *w, const char *path)
+int node_damage_check_tail(struct node_worker *w, const char *path)
 {
 	uint64_t offset = wal_recovered_doubt(worker_wal(w->worker));
-	const char *action = "continuing without them, because there is no other data node";
-	bool forgot = w->sb.forgot || w->node->forgot, peers;
+	bool forgot = w->sb.forgot || w->node->forgot;
 
 	if (offset == 0)
 		return check_extent(w, path);
-	peers = has_data_peers(w->node, true);
-	if (peers)
-		action = forgot ? "catching up from the other nodes"
-				: "restarting to catch up from the other nodes";
+	if (!has_data_peers(w->node, true))
+		return problem_set(&w->problem, PROBLEM_LOG_ROT,
+				   "%s: the end of the log is unreadable at offset %llu, and no "
+				   "other node has the writes that it may hold",
+				   path, (unsigned long long)offset);
 	log_event(
-		peers ? LOG_LEVEL_WARNING : LOG_LEVEL_ERROR, "log_end_unreadable",
+		LOG_LEVEL_WARNING, "log_end_unreadable",
 		"file=\"%s\" offset=%llu meaning=\"the end of the log is unreadable, so the latest"
 		" writes may be missing\" action=\"%s\" cure=\"check the disk\"",
-		path, (unsigned long long)offset, action);
-	if (forgot || !peers)
+		path, (unsigned long long)offset,
+		forgot ? "catching up from the other nodes"
+		       : "restarting to catch up from the other nodes");
+	if (forgot)
 		return 0;
 	node_floor_write(w->node, w->node->incarnation, true);
 	return -ERESTART;

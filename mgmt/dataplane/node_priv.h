@@ -295,10 +295,11 @@ bool node_log_is_device(const char *path);
  */
 int node_damage_replace_log(const struct node_worker *w, const char *path, uint64_t offset);
 /*
- * node_damage_check_tail: after recovery, reports an unreadable end of the log. Returns 0, or
- * -ERESTART if the process must restart to catch up from its peers.
+ * node_damage_check_tail: after recovery, reports an unreadable end of the log. Returns 0,
+ * -ERESTART if the process must restart to catch up from its peers, or -EINVAL with w->problem set
+ * if it has none.
  */
-int node_damage_check_tail(const struct node_worker *w, const char *path);
+int node_damage_check_tail(struct node_worker *w, const char *path);
 /*
  * node_damage_watch: reports scrub results, records whether this is the only data node, and deletes
  * quarantined logs after the catch-up.

@@ -1,9 +1,10 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """unreadable.py BUILD_DIR: a node's disk cannot read the block where its log ends. The node says
-so, copies from the others what it may lack, and serves; alone it goes on with what it has."""
+so, copies from the others what it may lack, and serves. A sole node waits for a salvage."""
 import json
 import os
+import re
 import subprocess
 import sys
 from pathlib import Path
@@ -31,6 +32,18 @@ def told(lab, node):
         return [line for line in f if " log_end_unreadable " in line]
 
 
+def salvage(lab, env):
+    lab.error("CAIRN-0518", 1, "lab", "start", 0, "-w", "20s", env=env)
+    expect("CAIRN-0204" in Path(lab.dir, "node0", "cairnd.log").read_text(), "it names the damage")
+    lab.ctl("lab", "kill", 0, code=0)
+    config = Path(lab.dir, "node0", "node.toml")
+    done = util(lab, 0, "recover", "--unsafe", "--salvage", "--yes", "--config", config, **env)
+    expect(done.returncode == 0, f"the salvage: {done}")
+    old, new = lab.description()["cluster"], re.search(r"new cluster id: (\w+)", done.stdout)[1]
+    for path in config, Path(lab.dir, "lab.json"):
+        path.write_text(path.read_text().replace(old, new))
+
+
 def test(build, _):
     shim = os.path.join(os.path.abspath(build), "tests", "smoke", "libunreadable.so")
     for nodes in (3, 1):
@@ -47,23 +60,27 @@ def test(build, _):
             expect(done.returncode == 1 and f"at offset {end}" in done.stdout, f"verify: {done}")
             if nodes > 1:
                 write(lab, wanted, "second")
-            lab.ctl("lab", "start", node, code=0, env=env)
+            else:
+                salvage(lab, env)
+            lab.ctl("lab", "start", node, code=0, env=env if nodes > 1 else {})
             lab.serving()
             lines = told(lab, node)
-            expect(len(lines) == (2 if nodes > 1 else 1) and f"offset={end} " in lines[0],
+            expect(nodes == 1 or len(lines) == 2 and f"offset={end} " in lines[0],
                    f"the node says so: {lines}")
-            write(lab, wanted, "third")
 
             def same():
                 out = lab.ctl("kv", "export", "--node", node, code=0).out
                 return dict(line.split("\t") for line in out.splitlines()) == wanted
 
             until(same, 10, f"node {node} has everything")
+            if nodes == 1:
+                lab.histories.clear()  # the salvage has given the keys new versions
+            write(lab, wanted, "third")
             lab.ctl("lab", "kill", node, code=0)
             lab.ctl("lab", "start", node, code=0)
             lab.serving()
             expect(same() and len(told(lab, node)) == len(lines), "no more than that")
-            note(f"unreadable: {nodes} nodes: {lines[-1].split('action=')[1].strip()}")
+            note(f"unreadable: {nodes} nodes")
 
 
 main(test)
