@@ -168,7 +168,7 @@ int lab_up(const struct ctl_call *call)
 		    lab.shards, lab.shards == 1 ? "" : "s",
 		    strcmp(lab.engine, "raft") == 0 ? "quorum" : "all",
 		    (double)(clock_now_ms() - started) / 1000);
-	print_endpoints(&lab, args_option(call, "secure") != NULL);
+	print_endpoints(&lab, lab_keys_secure(call));
 	return output_flush();
 }
 

@@ -4,22 +4,31 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "mgmt/backup/destination/source.h"
 #include "mgmt/common/error_id.h"
 #include "mgmt/credentials/key_file.h"
 #include "mgmt/os/quote.h"
 #include "replication/core/time_units.h"
 
+bool lab_keys_secure(const struct ctl_call *call)
+{
+	const char *backup = args_option(call, "for-backup");
+
+	if (args_option(call, "no-auth"))
+		return false;
+	return args_option(call, "secure") || (backup && backup_source_is_encrypted(backup));
+}
+
 int lab_keys_create(const struct ctl_call *call, const struct lab *lab)
 {
 	static struct keyring keys;
-	bool secure = args_option(call, "secure") != NULL;
 	char path[LAB_PATH_BYTES];
 	struct problem p;
 
 	if (args_option(call, "no-auth"))
 		return CTL_EXIT_OK;
 	keys.nodes_required = true;
-	keys.clients_required = keys.encrypt = secure;
+	keys.clients_required = keys.encrypt = lab_keys_secure(call);
 	key_file_add_secret(&keys.node.credential);
 	lab_state_path(lab, LAB_KEY_FILE, path);
 	if (key_file_save(path, &keys, false, &p) < 0)

@@ -7,6 +7,9 @@
 
 #define LAB_KEY_FILE "cluster.keys"
 
+/* Returns true if clients need a credential: with --secure, and for an encrypted backup. */
+bool lab_keys_secure(const struct ctl_call *call);
+
 /* Creates the file as --secure and --no-auth specify. Prints any error and returns an exit code. */
 int lab_keys_create(const struct ctl_call *call, const struct lab *lab);
 

@@ -40,6 +40,7 @@ def test(build, args):
             load.stop()
 
             lab.up("--for-backup", FAR)
+            lab.ctl("keys", "set", "--clients", "optional", code=0)
             lab.ctl("backups", "restore", FAR, code=0)
             jobs = Database(lab, "jobs", jobs.port)
             jobs.settle()

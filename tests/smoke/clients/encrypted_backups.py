@@ -231,6 +231,8 @@ def sized_lab(lab):
     lab.ctl("backups", "restore", lab.path("manual"), code=0)
     expect(sorted(lab.ctl("kv", "export", "key", code=0).out.splitlines()) == RECORDS.splitlines(),
            "the data is back")
+    lab.ctl("kv", "get", "key1", "--endpoints", lab.ctl("kv", "endpoints", code=0).out.strip(),
+            code=4)  # other local users lack the credential
     until(lambda: lab.ctl("hosted", "status", "jobs").code == 0, 60, "the database serves")
     lab.histories.clear()
 

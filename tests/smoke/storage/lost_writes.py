@@ -24,6 +24,7 @@ data = "{copy}/data"
 runtime = "{copy}/run"
 [cluster]
 id = "{cluster}"
+keys = "{copy}/cluster.keys"
 [cpu]
 workers = 1
 [memory]
@@ -111,6 +112,7 @@ def export_copy(lab, logs):
     (copy / "data").mkdir(parents=True)
     for log in logs.glob("stream-*.wal"):
         shutil.copy(log, copy / "data")
+    lab.ctl("keys", "new", copy / "cluster.keys", code=0)
     config, cluster = copy / "node.toml", lab.description()["cluster"]
     port = free_port()
     config.write_text(COPY_CONFIG.format(copy=copy, cluster=cluster, port=port))
@@ -126,6 +128,7 @@ def export_copy(lab, logs):
               "the copy serves")
         expect(daemon.poll() is None, f"the copy runs: {(copy / 'cairnd.log').read_text()}")
         done = subprocess.run([lab.ctl_path, "kv", "export", "--endpoints", f"127.0.0.1:{port}"],
+                              env=dict(os.environ, CAIRN_KEY=str(copy / "run" / "client.key")),
                               capture_output=True, text=True, timeout=60, check=False)
         expect(done.returncode == 0, f"the export: {done}")
         return done.stdout
