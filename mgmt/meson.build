@@ -22,12 +22,13 @@ redis_layout_sources = []
 redis_server_sources = []
 redis_shared_sources = []
 redis_sources = []
+status_sources = []
 survivor_sources = []
 switch_program_sources = []
 switch_sources = []
 telemetry_sources = []
 foreach directory : ['backup', 'cli', 'common', 'credentials', 'dataplane', 'formats', 'hosted',
-    'import', 'kv', 'lab', 'redis', 'shared', 'telemetry']
+    'import', 'kv', 'lab', 'redis', 'shared', 'status', 'telemetry']
   subdir(directory)
 endforeach
 
@@ -79,6 +80,11 @@ lua_dep = [dependency('lua5.1-bitop', include_type: 'system'),
 # Static, because the soname differs between Debian 12 and 13 and the packages install on both.
 hiredis_dep = dependency('hiredis', static: true, include_type: 'system')
 
+# The parser of a node's status.
+status_lib = static_library('status', status_sources, dependencies: [mgmt_dep, jansson_dep],
+  override_options: mgmt_options)
+status_dep = declare_dependency(link_with: status_lib, dependencies: [mgmt_dep, jansson_dep])
+
 backup_deps = [mgmt_dep, dependency('libcrypto', include_type: 'system')]
 backup_lib = static_library('backup', backup_sources, dependencies: backup_deps,
   override_options: mgmt_options)
@@ -88,9 +94,9 @@ backup_dep = declare_dependency(link_with: backup_lib, dependencies: backup_deps
 page_c = custom_target('page', input: 'telemetry/page.html', output: 'page.c',
   command: [embed, 'page_html', '@OUTPUT@', '@INPUT@'])
 telemetry_lib = static_library('telemetry', telemetry_sources, page_c, include_directories: root,
-  dependencies: [mgmt_dep, dataplane_core_dep, jansson_dep], override_options: mgmt_options)
+  dependencies: [status_dep, dataplane_core_dep], override_options: mgmt_options)
 telemetry_dep = declare_dependency(link_with: telemetry_lib,
-  dependencies: [mgmt_dep, dataplane_core_dep, jansson_dep])
+  dependencies: [status_dep, dataplane_core_dep])
 
 # Everything except main() is a library, which the unit tests link.
 cairnd_lib = static_library('cairnd', cairnd_sources, '../dataplane/port/netdev_device.c',
@@ -167,7 +173,7 @@ kv_text_dep = declare_dependency(link_with: kv_text_lib, include_directories: ro
 curl_dep = [dependency('libcurl', include_type: 'system').partial_dependency(compile_args: true),
   dependency('dl')]
 smartcols_dep = dependency('smartcols', include_type: 'system')
-cli_deps = [backup_dep, jansson_dep, curl_dep, smartcols_dep, cc.find_library('m')]
+cli_deps = [backup_dep, status_dep, curl_dep, smartcols_dep, cc.find_library('m')]
 cli_lib = static_library('cli', cli_sources, dependencies: cli_deps, override_options: mgmt_options)
 cli_dep = declare_dependency(link_with: cli_lib, dependencies: cli_deps)
 

@@ -356,6 +356,7 @@ unit_tests = [
   {'name': 'api_capacity', 'deps': cairnd_dep},
   {'name': 'api_log', 'deps': cairnd_dep},
   {'name': 'cluster_state', 'deps': telemetry_dep},
+  {'name': 'node_status', 'deps': status_dep},
   {'name': 'cluster_reasons', 'deps': cairnd_dep},
   {'name': 'member_display', 'deps': [cairnd_dep, cli_dep]},
   {'name': 'findings', 'deps': [cairnd_dep, cli_dep],

@@ -51,30 +51,28 @@ static int connect_to(const char *path)
 
 int redis_open_gateway(const struct ctl_call *call, struct redis_gateway *ret_gateway)
 {
-	json_t *sockets, *answers;
-	const json_t *answer;
-	uint32_t answered;
+	json_t *sockets;
 	int rc = ask_sockets(call, &sockets), fd = -1;
-	size_t i;
 
 	if (rc)
 		return rc;
-	answers = ask_all(sockets, CTL_PATH_STATUS, &answered);
-	json_array_foreach(answers, i, answer)
-	{
-		json_t *status = json_object_get(answer, CTL_FIELD_REDIS);
-		const char *path = ask_text(status, "operator_socket", NULL);
+	const struct status_set *answers = ask_statuses(sockets);
+	size_t answered = answers->answered;
 
-		fd = path ? connect_to(path) : -1;
+	STATUS_SET_FOREACH (answer, answers) {
+		const char *path = answer->redis.operator_socket;
+
+		fd = path[0] ? connect_to(path) : -1;
 		if (fd < 0)
 			continue;
-		*ret_gateway = (struct redis_gateway) { fdopen(fd, "r+"), json_incref(status) };
+		*ret_gateway = (struct redis_gateway) { fdopen(fd, "r+"),
+							json_incref(answer->redis.json) };
 		if (!ret_gateway->stream)
 			output_no_memory();
 		signal(SIGPIPE, SIG_IGN);
 		break;
 	}
-	json_decref(answers);
+	status_set_free(answers);
 	json_decref(sockets);
 	if (answered == 0)
 		return ask_fail_silent(call);

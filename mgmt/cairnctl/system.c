@@ -10,6 +10,7 @@
 
 #include "mgmt/cli/ask.h"
 #include "mgmt/cli/change.h"
+#include "mgmt/cli/members.h"
 #include "mgmt/cli/outage.h"
 #include "mgmt/cli/user.h"
 #include "mgmt/os/clock.h"
@@ -311,21 +312,14 @@ int system_back(const struct ctl_call *call)
 }
 
 /* sick: a node beside the one that answers that does not do its part; NULL: all others are well. */
-static const json_t *sick(const json_t *answer)
+static const struct member_status *sick(const struct node_status *answer)
 {
-	json_t *self = json_object_get(json_object_get(answer, CTL_FIELD_NODE), "id");
-	const json_t *member;
-	size_t i;
-
-	json_array_foreach(json_object_get(answer, CTL_FIELD_MEMBERS), i, member)
-	{
-		const char *state = ask_text(member, CTL_FIELD_STATE, "");
-
-		if (!json_equal(json_object_get(member, "node"), self) &&
-		    strcmp(state, CTL_STATE_SERVING) != 0 && strcmp(state, CTL_NODE_VOTING) != 0 &&
-		    strcmp(state, CTL_NODE_LEARNER) != 0)
+	MEMBER_STATUS_FOREACH (member, answer)
+		if (member->node != answer->node.id &&
+		    !members_state_is(member, CTL_STATE_SERVING) &&
+		    !members_state_is(member, CTL_NODE_VOTING) &&
+		    !members_state_is(member, CTL_NODE_LEARNER))
 			return member;
-	}
 	return NULL;
 }
 
@@ -333,8 +327,8 @@ static const json_t *sick(const json_t *answer)
 static int check_others(const struct ctl_call *call)
 {
 	bool force = args_option(call, "force") != NULL;
-	const json_t *member;
-	json_t *answer = NULL;
+	const struct member_status *member;
+	const struct node_status *answer = NULL;
 	int rc = CTL_EXIT_OK;
 
 	if (force && args_option(call, "yes"))
@@ -350,15 +344,14 @@ static int check_others(const struct ctl_call *call)
 				 "wait until cairnctl health reports HEALTHY, or use --force",
 				 "node %s is %s, so restarting this machine may make the cluster "
 				 "unavailable",
-				 ask_text(member, "name", "?"),
-				 ask_text(member, CTL_FIELD_STATE, "?"));
+				 member->name, member->state);
 	} else {
-		json_t *answers = json_pack("[O]", answer);
+		const struct status_set *answers = status_set_of(answer);
 
-		rc = outage_confirm(call, answers, ask_node_id(answer), OUTAGE_STOP);
-		json_decref(answers);
+		rc = outage_confirm(call, answers, answer->node.id, OUTAGE_STOP);
+		status_set_free(answers);
 	}
-	json_decref(answer);
+	node_status_unref(answer);
 	return rc;
 }
 

@@ -8,40 +8,35 @@
 #include "mgmt/cli/members.h"
 #include "replication/core/types.h"
 
-static bool is_in(const struct change_goal *goal, const json_t *answer)
+static bool is_in(const struct change_goal *goal, const struct node_status *answer)
 {
-	const json_t *member = members_at(answer, goal->node);
+	const struct member_status *member = members_at(answer, goal->node);
 
 	if (goal->other < NODES_MAX && members_at(answer, goal->other))
 		return false;
 	return member && members_node_settled(answer, goal->node) &&
 	       (members_state_is(member, CTL_STATE_SERVING) ||
 		members_state_is(member, CTL_NODE_VOTING) ||
-		(members_state_is(member, CTL_NODE_LEARNER) &&
-		 json_is_true(json_object_get(member, "joined"))));
+		(members_state_is(member, CTL_NODE_LEARNER) && member->has_joined));
 }
 
 /* check_free: as far as is known here; a lost disk's number and address stay its node's. */
-static int check_free(const json_t *answer, uint64_t node, const char *address)
+static int check_free(const struct node_status *answer, uint64_t node, const char *address)
 {
-	const json_t *member;
 	char cure[120];
-	size_t i;
 
-	json_array_foreach(json_object_get(answer, CTL_FIELD_MEMBERS), i, member)
-	{
-		bool same = strcmp(ask_text(member, "address", ""), address) == 0;
+	MEMBER_STATUS_FOREACH (member, answer) {
+		bool same = strcmp(member->address, address) == 0;
 
-		if (members_number(member) != node && !same)
+		if (member->node != node && !same)
 			continue;
 		snprintf(cure, sizeof(cure),
 			 "choose another one. If that node is permanently lost, first run: "
 			 "cairnctl node remove %u",
-			 (unsigned)members_number(member));
+			 (unsigned)member->node);
 		return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0315", cure,
 				   "the %s is already used by node %u (%s)",
-				   same ? "address" : "ID", (unsigned)members_number(member),
-				   ask_text(member, "name", "-"));
+				   same ? "address" : "ID", (unsigned)member->node, member->name);
 	}
 	return CTL_EXIT_OK;
 }
@@ -49,7 +44,7 @@ static int check_free(const json_t *answer, uint64_t node, const char *address)
 int add_node(const struct ctl_call *call, const struct new_node *add)
 {
 	char arguments[ASK_PATH_BYTES], hint[480], replaces[24] = "";
-	json_t *answer;
+	const struct node_status *answer;
 	int rc = ask_cluster(call, &answer);
 
 	if (rc)
@@ -77,10 +72,10 @@ int add_node(const struct ctl_call *call, const struct new_node *add)
 		 "then run there: cairnctl cluster init --join --engine %s "
 		 "--config " CTL_CONFIG_PACKAGED "; systemctl start cairn",
 		 (unsigned)node, (unsigned)node, add->name, add->witness ? ", witness = true" : "",
-		 add->address, ask_text(json_object_get(answer, CTL_FIELD_CLUSTER), "engine", "E"));
+		 add->address, node_status_text_or(answer->cluster.engine, "E"));
 	if (!rc)
 		rc = ask_command(call, answer, arguments);
-	json_decref(answer);
+	node_status_unref(answer);
 	struct change_goal goal = { .node = node,
 				    .reached = is_in,
 				    .wanted = members_is_wanted,

@@ -43,11 +43,6 @@ uint64_t ask_number(const json_t *object, const char *name)
 	return json_is_integer(value) ? (uint64_t)json_integer_value(value) : 0;
 }
 
-uint64_t ask_node_id(const json_t *status)
-{
-	return ask_number(json_object_get(status, CTL_FIELD_NODE), "id");
-}
-
 const char *ask_trouble(const json_t *answer)
 {
 	return ask_text(json_object_get(answer, CTL_FIELD_ERROR), CTL_FIELD_TEXT,
@@ -201,31 +196,14 @@ json_t *ask_all(const json_t *sockets, const char *path, uint32_t *ret_answered)
 	return answers;
 }
 
-/* 0: knows nothing of a cluster. */
-static uint64_t weight(const json_t *answer)
+struct status_set *ask_statuses(const json_t *sockets)
 {
-	const json_t *cluster = json_object_get(answer, CTL_FIELD_CLUSTER);
-	const json_t *leader = json_object_get(cluster, "leader");
-	uint64_t self = ask_node_id(answer);
-	uint64_t revision = ask_number(cluster, "revision");
+	uint32_t answered;
+	json_t *answers = ask_all(sockets, CTL_PATH_STATUS, &answered);
+	struct status_set *statuses = status_set_parse(answers);
 
-	if (revision == 0)
-		return 0;
-	return (uint64_t)json_is_true(json_object_get(cluster, "quorum")) << 62 | revision << 1 |
-	       (json_is_integer(leader) && (uint64_t)json_integer_value(leader) == self);
-}
-
-json_t *ask_best(const json_t *answers)
-{
-	json_t *answer, *best = NULL;
-	size_t i;
-
-	json_array_foreach((json_t *)answers, i, answer)
-	{
-		if (weight(answer) > (best ? weight(best) : 0))
-			best = answer;
-	}
-	return best;
+	json_decref(answers);
+	return statuses;
 }
 
 int ask_timeout(const struct ctl_call *call, uint64_t *timeout_ns)
@@ -248,10 +226,10 @@ static uint64_t patience_ms(const struct ctl_call *call, uint64_t usual_ms)
 	return ns / 1000000;
 }
 
-int ask_cluster(const struct ctl_call *call, json_t **ret_answer)
+int ask_cluster(const struct ctl_call *call, const struct node_status **ret_answer)
 {
-	json_t *sockets, *answers;
-	uint32_t answered;
+	json_t *sockets;
+	size_t answered;
 	int rc = ask_sockets(call, &sockets);
 
 	if (rc)
@@ -261,9 +239,11 @@ int ask_cluster(const struct ctl_call *call, json_t **ret_answer)
 		waiter_start(max_u64(patience_ms(call, KNOWS_MS), KNOWS_MS), RETRY_MS);
 
 	do {
-		answers = ask_all(sockets, CTL_PATH_STATUS, &answered);
-		*ret_answer = json_incref(ask_best(answers));
-		json_decref(answers);
+		const struct status_set *answers = ask_statuses(sockets);
+
+		*ret_answer = node_status_ref(answers->best);
+		answered = answers->answered;
+		status_set_free(answers);
 	} while (!*ret_answer && answered != 0 && waiter_pause(&waiter));
 	json_decref(sockets);
 	if (*ret_answer)
@@ -274,46 +254,37 @@ int ask_cluster(const struct ctl_call *call, json_t **ret_answer)
 			   "none of the responding nodes has cluster information");
 }
 
-/* local_ports: of that answer, if they are the same ports here; NULL. */
-json_t *ask_local_ports(const json_t *answer)
+bool ask_has_local_ports(const struct node_status *answer)
 {
-	const json_t *local = json_object_get(answer, CTL_FIELD_LOCAL);
-	json_t *ports = json_object_get(local, "ports");
-	json_int_t port = 0;
+	uint64_t port = 0;
 
 	/* The place is marked with the first port. A udp: node has a port only for itself. */
-	for (size_t i = 0; i < json_array_size(ports) && port == 0; i++)
-		port = json_integer_value(json_array_get(ports, i));
-	if (port <= 0 || port > UINT16_MAX ||
-	    !place_is_here(ask_text(local, "place", ""), (uint16_t)port))
-		return NULL;
-	return ports;
+	for (size_t i = 0; i < NODES_MAX && port == 0; i++)
+		port = answer->local.port[i];
+	return port != 0 && port <= UINT16_MAX &&
+	       place_is_here(answer->local.place, (uint16_t)port);
 }
 
-static const char *cluster_of(const json_t *answer)
+const struct node_status *ask_local(const struct ctl_call *call, const struct node_status *answer)
 {
-	return ask_text(json_object_get(answer, CTL_FIELD_CLUSTER), "id", "");
-}
+	const struct node_status *local = NULL;
+	json_t *sockets;
 
-json_t *ask_local(const struct ctl_call *call, const json_t *answer)
-{
-	json_t *ports = json_incref(ask_local_ports(answer)), *sockets, *answers, *other;
-	uint32_t answered;
-	size_t i;
-
+	if (ask_has_local_ports(answer))
+		return node_status_ref(answer);
 	/* The node that knows the cluster best may be elsewhere, though its socket is here. */
-	if (ports || ask_sockets(call, &sockets) != CTL_EXIT_OK)
-		return ports;
-	answers = json_array_size(sockets) > 1 ? ask_all(sockets, CTL_PATH_STATUS, &answered)
-					       : json_array();
-	json_array_foreach(answers, i, other)
-	{
-		if (!ports && strcmp(cluster_of(other), cluster_of(answer)) == 0)
-			ports = json_incref(ask_local_ports(other));
-	}
-	json_decref(answers);
+	if (ask_sockets(call, &sockets) != CTL_EXIT_OK)
+		return NULL;
+	const struct status_set *answers =
+		json_array_size(sockets) > 1 ? ask_statuses(sockets) : status_set_new();
+
+	STATUS_SET_FOREACH (other, answers)
+		if (!local && strcmp(other->cluster.id, answer->cluster.id) == 0 &&
+		    ask_has_local_ports(other))
+			local = node_status_ref(other);
+	status_set_free(answers);
 	json_decref(sockets);
-	return ports;
+	return local;
 }
 
 /* ---- commands -------------------------------------------------------------------------------- */
@@ -415,18 +386,17 @@ static bool not_now(const struct attempt *a, int rc)
 }
 
 /* ask_elsewhere: the node that knows best now; *answer stays when nobody knows the cluster. */
-static void ask_elsewhere(struct attempt *a, const json_t *sockets, json_t **answer)
+static void ask_elsewhere(struct attempt *a, const json_t *sockets,
+			  const struct node_status **answer)
 {
-	uint32_t answered;
-	json_t *answers = ask_all(sockets, CTL_PATH_STATUS, &answered);
-	json_t *best = ask_best(answers);
+	const struct status_set *answers = ask_statuses(sockets);
 
-	if (best) {
-		json_decref(*answer);
-		*answer = json_incref(best);
-		a->socket = ask_text(best, "socket", "");
+	if (answers->best) {
+		node_status_unref(*answer);
+		*answer = node_status_ref(answers->best);
+		a->socket = answers->best->socket;
 	}
-	json_decref(answers);
+	status_set_free(answers);
 }
 
 /*
@@ -434,8 +404,8 @@ static void ask_elsewhere(struct attempt *a, const json_t *sockets, json_t **ans
  * has an unknown outcome. A retry therefore starts only if the previous attempt would fit in the
  * remaining time, and it may exceed the timeout slightly.
  */
-static int try_long(const struct ctl_call *call, struct attempt *a, json_t **answer,
-		    const char *arguments)
+static int try_long(const struct ctl_call *call, struct attempt *a,
+		    const struct node_status **answer, const char *arguments)
 {
 	const uint64_t end_ms = a->end_ms;
 	json_t *sockets;
@@ -463,10 +433,11 @@ static int try_long(const struct ctl_call *call, struct attempt *a, json_t **ans
 	return rc;
 }
 
-int ask_command(const struct ctl_call *call, const json_t *answer, const char *arguments)
+int ask_command(const struct ctl_call *call, const struct node_status *answer,
+		const char *arguments)
 {
-	struct attempt a = { .socket = ask_text(answer, "socket", "") };
-	json_t *asked = json_incref((json_t *)answer);
+	struct attempt a = { .socket = answer->socket };
+	const struct node_status *asked = node_status_ref(answer);
 	uint64_t unused_ns;
 	const char *id;
 	int rc = ask_timeout(call, &unused_ns);
@@ -475,7 +446,7 @@ int ask_command(const struct ctl_call *call, const json_t *answer, const char *a
 		a.end_ms = clock_now_ms() + patience_ms(call, COMMAND_MS);
 		rc = try_long(call, &a, &asked, arguments);
 	}
-	json_decref(asked);
+	node_status_unref(asked);
 	id = ask_text(a.error, CTL_FIELD_ID, "CAIRN-0313");
 	if (rc == CTL_EXIT_FAILED)
 		rc = exit_of(id);

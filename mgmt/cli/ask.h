@@ -8,6 +8,7 @@
 
 #include "mgmt/cli/args.h"
 #include "mgmt/common/ctl_proto.h"
+#include "mgmt/status/status_set.h"
 
 #define ASK_UNREACHABLE CTL_CLUSTER_UNREACHABLE
 #define ASK_PATH_BYTES	256u
@@ -17,9 +18,6 @@ const char *ask_text(const json_t *object, const char *name, const char *other);
 
 /* ask_number: likewise a number, or its digits; 0 when it is none. */
 uint64_t ask_number(const json_t *object, const char *name);
-
-/* Returns the ID of the node that sent this status. */
-uint64_t ask_node_id(const json_t *status);
 
 /* ask_trouble: why that is no answer of ask_all, or a refusal; NULL: it is neither. */
 const char *ask_trouble(const json_t *answer);
@@ -49,23 +47,21 @@ int ask_fail_silent(const struct ctl_call *call);
  */
 json_t *ask_all(const json_t *sockets, const char *path, uint32_t *ret_answered);
 
-/*
- * ask_best: among status answers the one whose view of the cluster counts: with a quorum, of
- * the newest revision, the leader's. NULL: nobody knows the cluster.
- */
-json_t *ask_best(const json_t *answers);
+/* Returns a new set with the parsed result of ask_all for CTL_PATH_STATUS. */
+struct status_set *ask_statuses(const json_t *sockets);
 
 /* ask_cluster: the best status answer there is, or an exit code after its error. */
-int ask_cluster(const struct ctl_call *call, json_t **ret_answer);
+int ask_cluster(const struct ctl_call *call, const struct node_status **ret_answer);
 
 /*
  * ask_local: the UDP ports on 127.0.0.1 that lead to the nodes, by number, where a node of this
- * machine has such; NULL: none does. answer: what ask_cluster gave. A new reference.
+ * machine has such; NULL: none does. answer: what ask_cluster gave. The result is a new
+ * reference to the status that has those ports.
  */
-json_t *ask_local(const struct ctl_call *call, const json_t *answer);
+const struct node_status *ask_local(const struct ctl_call *call, const struct node_status *answer);
 
-/* Like ask_local, but only for the node that gave the answer. The reference is borrowed. */
-json_t *ask_local_ports(const json_t *answer);
+/* Returns whether the node that gave the answer has such ports on this machine. */
+bool ask_has_local_ports(const struct node_status *answer);
 
 /* ask_timeout: --timeout, how long the agreement may take. Absent: *timeout_ns stays. */
 int ask_timeout(const struct ctl_call *call, uint64_t *timeout_ns);
@@ -76,6 +72,7 @@ int ask_timeout(const struct ctl_call *call, uint64_t *timeout_ns);
  * long as --timeout says, else --wait, else 10 s. CTL_EXIT_OK: agreed on; or an exit code after its
  * error.
  */
-int ask_command(const struct ctl_call *call, const json_t *answer, const char *arguments);
+int ask_command(const struct ctl_call *call, const struct node_status *answer,
+		const char *arguments);
 
 #endif

@@ -59,28 +59,25 @@ void backup_promise_resume(const json_t *description, const char *context)
 }
 
 /* Returns the interval of the continuous backup, or 0. Sets the least loss of any node. */
-static uint64_t query(json_t *(*ask)(const void *), const void *nodes, uint64_t *ret_loss_s)
+static uint64_t query(struct status_set *(*ask)(const void *), const void *nodes,
+		      uint64_t *ret_loss_s)
 {
-	json_t *answers = ask(nodes);
+	const struct status_set *answers = ask(nodes);
 	uint64_t interval_s = 0;
 
-	*ret_loss_s = UINT64_MAX;
-	for (size_t i = 0; i < json_array_size(answers); i++) {
-		const json_t *answer = json_array_get(answers, i);
-		uint64_t own_s =
-			ask_number(json_object_get(answer, BACKUP_SCHEDULE_FIELD), "continuous_s");
+	*ret_loss_s = STATUS_UNKNOWN;
+	STATUS_SET_FOREACH (answer, answers) {
+		uint64_t own_s = ask_number(answer->backups, "continuous_s");
 
 		interval_s = own_s > interval_s ? own_s : interval_s;
-		if (json_object_get(answer, BACKUP_LOSS_FIELD) &&
-		    ask_number(answer, BACKUP_LOSS_FIELD) < *ret_loss_s)
-			*ret_loss_s = ask_number(answer, BACKUP_LOSS_FIELD);
+		*ret_loss_s = min_u64(*ret_loss_s, answer->backup_loss_s);
 	}
-	json_decref(answers);
+	status_set_free(answers);
 	return interval_s;
 }
 
 /* The loss is in whole seconds, so it must be a second less than the wait. */
-void backup_promise_settle_with(json_t *(*ask)(const void *), const void *nodes)
+void backup_promise_settle_with(struct status_set *(*ask)(const void *), const void *nodes)
 {
 	uint64_t loss_s, interval_s = query(ask, nodes, &loss_s);
 	const struct waiter waiter =
@@ -96,19 +93,17 @@ void backup_promise_settle_with(json_t *(*ask)(const void *), const void *nodes)
 		output_note(
 			"warning: the continuous backup ends without %s; cairnctl backups take "
 			"stores them while the cluster serves",
-			loss_s == UINT64_MAX
+			loss_s == STATUS_UNKNOWN
 				? "the latest writes"
 				: pool_text("the last %" PRIu64 " s of writes", loss_s));
 }
 
-static json_t *ask_statuses(const void *sockets)
+static struct status_set *ask_daemons(const void *sockets)
 {
-	uint32_t answered;
-
-	return ask_all(sockets, CTL_PATH_STATUS, &answered);
+	return ask_statuses(sockets);
 }
 
 void backup_promise_settle(const json_t *sockets)
 {
-	backup_promise_settle_with(ask_statuses, sockets);
+	backup_promise_settle_with(ask_daemons, sockets);
 }

@@ -6,6 +6,8 @@
 #include <jansson.h>
 #include <stdint.h>
 
+#include "mgmt/status/status_set.h"
+
 /* Both return text from the pool. The second has the arguments of `backups schedule`. */
 const char *backup_promise_interval(uint64_t seconds);
 const char *backup_promise_arguments(const json_t *schedule);
@@ -19,7 +21,7 @@ void backup_promise_resume(const json_t *description, const char *context);
  */
 void backup_promise_settle(const json_t *sockets);
 
-/* The same, where `ask` returns a new array with the status of each of `nodes`. */
-void backup_promise_settle_with(json_t *(*ask)(const void *), const void *nodes);
+/* The same, where `ask` returns a new set with the status of each of `nodes`. */
+void backup_promise_settle_with(struct status_set *(*ask)(const void *), const void *nodes);
 
 #endif

@@ -2,7 +2,6 @@
 #include "mgmt/cli/change.h"
 
 #include <inttypes.h>
-#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -17,10 +16,9 @@
 #define NAME_TEXT 64u
 
 /* A node that is asked may know only what was before the command: a newer state must say so. */
-static bool countermanded(struct change_goal *goal, const json_t *answer)
+static bool countermanded(struct change_goal *goal, const struct node_status *answer)
 {
-	const char *text = ask_text(json_object_get(answer, CTL_FIELD_CLUSTER), "revision", "");
-	uint64_t revision = strtoull(text, NULL, 10);
+	uint64_t revision = answer->cluster.revision;
 
 	if (!goal->wanted || revision < goal->revision)
 		return false;
@@ -33,9 +31,10 @@ static bool countermanded(struct change_goal *goal, const json_t *answer)
 }
 
 /* Each new state once, on standard error. */
-static void progress(const struct change_goal *goal, const json_t *answer, char last[NAME_TEXT])
+static void progress(const struct change_goal *goal, const struct node_status *answer,
+		     char last[NAME_TEXT])
 {
-	const json_t *member = members_at(answer, goal->node);
+	const struct member_status *member = members_at(answer, goal->node);
 	char now[NAME_TEXT];
 
 	if (goal->node >= NODES_MAX)
@@ -45,28 +44,25 @@ static void progress(const struct change_goal *goal, const json_t *answer, char 
 	if (strcmp(now, last) == 0)
 		return;
 	memcpy(last, now, NAME_TEXT);
-	output_note("node %u (%s): %s, epoch %" JSON_INTEGER_FORMAT, (unsigned)goal->node,
-		    ask_text(member, "name", "-"), now,
-		    json_integer_value(
-			    json_object_get(json_object_get(answer, CTL_FIELD_CLUSTER), "epoch")));
+	output_note("node %u (%s): %s, epoch %" PRIu64, (unsigned)goal->node,
+		    member ? member->name : "-", now, answer->cluster.epoch);
 }
 
-static json_t *look(const json_t *sockets)
+static const struct node_status *look(const json_t *sockets)
 {
-	uint32_t answered;
-	json_t *answers = ask_all(sockets, CTL_PATH_STATUS, &answered);
-	json_t *best = json_incref(ask_best(answers));
+	const struct status_set *answers = ask_statuses(sockets);
+	const struct node_status *best = node_status_ref(answers->best);
 
-	json_decref(answers);
+	status_set_free(answers);
 	return best;
 }
 
 enum ended { ENDED_NOT, ENDED_DONE, ENDED_COUNTERMANDED, ENDED_TOO_SMALL };
 
 /* Prints the error if so. The cluster learns a node's size only after it has been added. */
-static bool is_too_small(const struct change_goal *goal, const json_t *answer)
+static bool is_too_small(const struct change_goal *goal, const struct node_status *answer)
 {
-	const json_t *reason = json_object_get(members_at(answer, goal->node), "too_small");
+	const json_t *reason = member_status_or_empty(members_at(answer, goal->node))->too_small;
 
 	if (!goal->needs_data || !json_is_object(reason))
 		return false;
@@ -96,7 +92,7 @@ int change_options(const struct ctl_call *call)
 static bool look_once(const json_t *sockets, struct change_goal *goal, char last[NAME_TEXT],
 		      enum ended *ret_ended)
 {
-	json_t *answer = look(sockets);
+	const struct node_status *answer = look(sockets);
 
 	if (answer) {
 		progress(goal, answer, last);
@@ -107,12 +103,14 @@ static bool look_once(const json_t *sockets, struct change_goal *goal, char last
 		else if (is_too_small(goal, answer))
 			*ret_ended = ENDED_TOO_SMALL;
 		else if (goal->hint && clock_now_ms() > goal->hint_ms) {
-			if (json_is_false(json_object_get(members_at(answer, goal->node), "heard")))
+			const struct member_status *member = members_at(answer, goal->node);
+
+			if (member && !member->is_heard)
 				output_note("%s", goal->hint);
 			goal->hint = NULL;
 		}
 	}
-	json_decref(answer);
+	node_status_unref(answer);
 	return *ret_ended != ENDED_NOT;
 }
 
@@ -183,10 +181,16 @@ int change_report(const struct ctl_call *call, const char *what, uint64_t starte
 
 /* ---- confirmation ---------------------------------------------------------------------------- */
 
-int change_confirm(const struct ctl_call *call, const json_t *answer, const char *what)
+int change_confirm(const struct ctl_call *call, const struct node_status *answer, const char *what)
 {
-	const char *name =
-		ask_text(json_object_get(answer, CTL_FIELD_CLUSTER), "name", "the cluster");
+	return change_confirm_name(
+		call,
+		node_status_text_or(node_status_or_empty(answer)->cluster.name, "the cluster"),
+		what);
+}
+
+int change_confirm_name(const struct ctl_call *call, const char *name, const char *what)
+{
 	char line[NAME_TEXT];
 	uint32_t unused;
 

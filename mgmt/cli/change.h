@@ -8,6 +8,7 @@
 #define CAIRN_MGMT_CLI_CHANGE_H
 
 #include "mgmt/cli/args.h"
+#include "mgmt/status/node_status.h"
 
 /*
  * change_options: CTL_EXIT_OK, or CTL_EXIT_USAGE after the error: --wait or --timeout cannot be
@@ -20,16 +21,19 @@ int change_options(const struct ctl_call *call);
  * typed, or --yes. answer: of a node that knows it; NULL: none. CTL_EXIT_OK, or CTL_EXIT_USAGE
  * after the error.
  */
-int change_confirm(const struct ctl_call *call, const json_t *answer, const char *what);
+int change_confirm(const struct ctl_call *call, const struct node_status *answer, const char *what);
+
+/* Like change_confirm, for a caller that knows the cluster's name. */
+int change_confirm_name(const struct ctl_call *call, const char *name, const char *what);
 
 /* What is waited for. The last three fields are change_await's own. */
 struct change_goal {
 	uint64_t node;	/* NODES_MAX: it is about none */
 	uint64_t other; /* a second node, NODES_MAX: none */
 	/* true: reached, as the answer shows. */
-	bool (*reached)(const struct change_goal *goal, const json_t *answer);
+	bool (*reached)(const struct change_goal *goal, const struct node_status *answer);
 	/* true: this member is still to come there; NULL: no other command takes it back. */
-	bool (*wanted)(const json_t *member);
+	bool (*wanted)(const struct member_status *member);
 	bool needs_data;  /* fail as soon as the node is reported to be too small for the data */
 	const char *hint; /* printed when the node is not heard for a while; NULL */
 	bool alive;	  /* the node was a member that was heard, before */

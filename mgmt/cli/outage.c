@@ -17,21 +17,21 @@ struct running {
 	uint32_t voters, members, drained;
 };
 
-static struct running find_running(const json_t *answers)
+static struct running find_running(const struct status_set *answers)
 {
 	struct running r = { 0 };
 
-	for (uint64_t node = 0; node < NODES_MAX; node++) {
-		const json_t *member = members_at(ask_best(answers), node);
+	MEMBER_STATUS_FOREACH (member, answers->best) {
+		uint64_t node = member->node % NODES_MAX;
 
 		/* A node that has just stopped still counts as heard. */
-		if (!json_is_true(json_object_get(member, "heard")) ||
-		    json_is_true(json_object_get(member, "exited")) || members_is_down(member) ||
+		if (!member->is_heard || member->has_exited ||
+		    members_state_is_down(member->state) ||
 		    members_is_down(members_own_status(answers, node)))
 			continue;
-		if (json_is_true(json_object_get(member, "voter")))
+		if (member->is_voter)
 			r.voters |= 1u << node;
-		if (strcmp(ask_text(member, "role", ""), "member") == 0)
+		if (member->is_data_member)
 			r.members |= 1u << node;
 		else if (members_state_is(member, CTL_NODE_DRAINED))
 			r.drained |= r.voters & 1u << node;
@@ -44,24 +44,23 @@ static uint64_t count(uint32_t nodes)
 	return (uint64_t)__builtin_popcount(nodes);
 }
 
-bool outage_follows(const json_t *answers, uint64_t node, enum outage_action action,
+bool outage_follows(const struct status_set *answers, uint64_t node, enum outage_action action,
 		    struct problem *p)
 {
-	const json_t *cluster = json_object_get(ask_best(answers), CTL_FIELD_CLUSTER);
-	const char *name = members_name(ask_best(answers), node);
-	uint64_t voters = ask_number(cluster, "voters"), copies = ask_number(cluster, "copies_min");
+	const struct cluster_status *cluster = &node_status_or_empty(answers->best)->cluster;
+	const char *name = members_name(answers->best, node);
+	uint64_t voters = cluster->voters, copies = cluster->copies_min;
 	struct running now = find_running(answers);
 	uint32_t others = ~(1u << node % NODES_MAX);
 
 	if (count(now.voters) <= voters / 2)
 		return false;
 	/* With the Raft engine, a drained node stores the writes in place of a stopped member. */
-	if (action == OUTAGE_STOP && strcmp(ask_text(cluster, "engine", ""), "raft") == 0 &&
-	    count(now.members) >= copies)
+	if (action == OUTAGE_STOP && cluster->is_raft && count(now.members) >= copies)
 		now.members |= now.drained;
 	if (action == OUTAGE_REMOVE) {
 		voters -= count(now.voters & ~others);
-		copies = min_u64(copies, max_u64(ask_number(cluster, "members_wanted"), 2) - 1);
+		copies = min_u64(copies, max_u64(cluster->members_wanted, 2) - 1);
 	}
 	if (action != OUTAGE_DRAIN && count(now.voters & others) <= voters / 2)
 		problem_set(p, PROBLEM_OUTAGE,
@@ -93,7 +92,7 @@ static bool is_confirmed(const struct ctl_call *call)
 	return fgets(line, sizeof(line), stdin) && (line[0] == 'y' || line[0] == 'Y');
 }
 
-int outage_confirm(const struct ctl_call *call, const json_t *answers, uint64_t node,
+int outage_confirm(const struct ctl_call *call, const struct status_set *answers, uint64_t node,
 		   enum outage_action action)
 {
 	struct problem p;
@@ -107,8 +106,8 @@ int outage_confirm(const struct ctl_call *call, const json_t *answers, uint64_t 
 				   "not confirmed; nothing was changed");
 	json_t *sockets = json_array();
 
-	for (size_t i = 0; i < json_array_size(answers); i++)
-		json_array_append(sockets, json_object_get(json_array_get(answers, i), "socket"));
+	STATUS_SET_FOREACH (answer, answers)
+		json_array_append_new(sockets, json_string(answer->socket));
 	backup_promise_settle(sockets);
 	json_decref(sockets);
 	return CTL_EXIT_OK;

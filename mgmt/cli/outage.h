@@ -5,6 +5,7 @@
 
 #include "mgmt/cli/args.h"
 #include "mgmt/common/problem.h"
+#include "mgmt/status/status_set.h"
 
 enum outage_action {
 	OUTAGE_STOP,   /* the node neither serves nor votes, also during a restart */
@@ -14,9 +15,9 @@ enum outage_action {
 
 /*
  * Returns true, and describes the outage in *p, if the action would end the quorum or the writes
- * that the cluster has now. `answers` is an array of status answers, of which one is enough.
+ * that the cluster has now. The status of one node is enough.
  */
-bool outage_follows(const json_t *answers, uint64_t node, enum outage_action action,
+bool outage_follows(const struct status_set *answers, uint64_t node, enum outage_action action,
 		    struct problem *p);
 
 /*
@@ -24,7 +25,7 @@ bool outage_follows(const json_t *answers, uint64_t node, enum outage_action act
  * whether to continue. A script continues, because it may stop every node on purpose. It then waits
  * for a continuous backup. Returns an exit code, and has printed any error.
  */
-int outage_confirm(const struct ctl_call *call, const json_t *answers, uint64_t node,
+int outage_confirm(const struct ctl_call *call, const struct status_set *answers, uint64_t node,
 		   enum outage_action action);
 
 #endif

@@ -25,6 +25,34 @@ json_t *pool_keep(json_t *value)
 	return value;
 }
 
+const struct node_status *pool_status(json_t *response)
+{
+	return pool_keep_status(node_status_parse(response));
+}
+
+const struct node_status *pool_keep_status(const struct node_status *status)
+{
+	static struct status_set *pool;
+
+	if (!pool)
+		pool = status_set_new();
+	status_set_add(pool, status);
+	node_status_unref(status);
+	return status;
+}
+
+struct status_set *pool_keep_statuses(struct status_set *statuses)
+{
+	static struct status_set **pool;
+	static size_t count;
+
+	pool = reallocarray(pool, count + 1, sizeof(struct status_set *));
+	if (!pool)
+		output_no_memory();
+	pool[count++] = statuses;
+	return statuses;
+}
+
 const char *pool_text(const char *format, ...)
 {
 	const char *kept;

@@ -1,14 +1,22 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* JSON values and strings that live until the process exits. For one thread only. */
+/* JSON values, statuses and strings that live until the process exits. For one thread only. */
 #ifndef CAIRN_MGMT_CLI_POOL_H
 #define CAIRN_MGMT_CLI_POOL_H
 
 #include <jansson.h>
 
 #include "mgmt/os/process.h"
+#include "mgmt/status/status_set.h"
 
 /* Takes over the caller's reference and returns the value, which may be NULL. */
 json_t *pool_keep(json_t *value);
+
+/* Parses a status, and takes its own reference to the response, which may be NULL. */
+const struct node_status *pool_status(json_t *response);
+
+/* Both take over the caller's reference, and return their argument, which must not be NULL. */
+const struct node_status *pool_keep_status(const struct node_status *status);
+struct status_set *pool_keep_statuses(struct status_set *statuses);
 
 const char *pool_text(const char *format, ...) __attribute__((format(printf, 1, 2)));
 

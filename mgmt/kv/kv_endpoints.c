@@ -2,6 +2,7 @@
 #include "mgmt/kv/kv_endpoints.h"
 
 #include <glob.h>
+#include <inttypes.h>
 #include <libgen.h>
 #include <limits.h>
 #include <stdlib.h>
@@ -51,46 +52,40 @@ static bool has_daemon(void)
  * Get the endpoints from the local cairnd, with each node at the list position of its ID. If the
  * local node polls its port, the kernel can reach the cluster only through that node.
  */
-static void format_endpoints(const json_t *answer, const json_t *local,
+static void format_endpoints(const struct node_status *answer, const struct node_status *local,
 			     char out[KV_ENDPOINTS_BYTES])
 {
-	const json_t *members, *member, *port;
-	size_t n = 0, i;
-	json_int_t next = 0;
+	size_t n = 0;
+	uint64_t next = 0;
 
 	out[0] = '\0';
-	snprintf(credential, sizeof(credential), "%s",
-		 ask_text(json_object_get(answer, CTL_FIELD_AUTH), "local_credential", ""));
-	other_namespace = !local && json_is_object(json_object_get(answer, CTL_FIELD_LOCAL));
-	members = json_object_get(answer, CTL_FIELD_MEMBERS);
-	port = json_object_get(json_object_get(answer, CTL_FIELD_NODE), "port");
-	json_array_foreach((json_t *)members, i, member)
-	{
-		json_int_t node = json_integer_value(json_object_get(member, "node"));
-		json_int_t here = json_integer_value(json_array_get(local, (size_t)node));
+	snprintf(credential, sizeof(credential), "%s", answer->auth.local_credential);
+	other_namespace = !local && answer->local.exists;
+	MEMBER_STATUS_FOREACH (member, answer) {
+		uint64_t node = member->node;
+		uint64_t here = local && node < NODES_MAX ? local->local.port[node] : 0;
 
 		for (; next < node && n + 1 < KV_ENDPOINTS_BYTES; next++)
 			out[n++] = ',';
 		if (n < KV_ENDPOINTS_BYTES)
-			n += (size_t)snprintf(
-				out + n, KV_ENDPOINTS_BYTES - n, "%s:%" JSON_INTEGER_FORMAT,
-				here ? "gw:127.0.0.1" : ask_text(member, "address", ""),
-				here ? here : json_integer_value(port));
+			n += (size_t)snprintf(out + n, KV_ENDPOINTS_BYTES - n, "%s:%" PRIu64,
+					      here ? "gw:127.0.0.1" : member->address,
+					      here ? here : answer->node.port);
 	}
 }
 
 static int cluster_endpoints(const struct ctl_call *call, char out[KV_ENDPOINTS_BYTES])
 {
-	json_t *answer;
+	const struct node_status *answer;
 	int rc = ask_cluster(call, &answer);
 
 	if (rc)
 		return rc;
-	json_t *local = ask_local(call, answer);
+	const struct node_status *local = ask_local(call, answer);
 
 	format_endpoints(answer, local, out);
-	json_decref(local);
-	json_decref(answer);
+	node_status_unref(local);
+	node_status_unref(answer);
 	return CTL_EXIT_OK;
 }
 
@@ -112,8 +107,8 @@ static int lab_endpoints(const char *dir, char out[KV_ENDPOINTS_BYTES])
 }
 
 /* A lab keeps a node's configuration in LAB/nodeN/. */
-int kv_endpoints_of_node(const char *config, const json_t *status, char out[KV_ENDPOINTS_BYTES],
-			 const char **ret_credential)
+int kv_endpoints_of_node(const char *config, const struct node_status *status,
+			 char out[KV_ENDPOINTS_BYTES], const char **ret_credential)
 {
 	char path[PATH_MAX];
 	const char *dir = realpath(config, path) ? dirname(dirname(path)) : "/";
@@ -122,7 +117,7 @@ int kv_endpoints_of_node(const char *config, const json_t *status, char out[KV_E
 	if (lab_file_exists(dir))
 		rc = lab_endpoints(dir, out);
 	else
-		format_endpoints(status, ask_local_ports(status), out);
+		format_endpoints(status, ask_has_local_ports(status) ? status : NULL, out);
 	*ret_credential = credential[0] ? credential : NULL;
 	return rc;
 }

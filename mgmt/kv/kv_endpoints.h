@@ -4,6 +4,7 @@
 #define CAIRN_MGMT_KV_KV_ENDPOINTS_H
 
 #include "mgmt/cli/args.h"
+#include "mgmt/status/node_status.h"
 
 #define KV_ENDPOINTS_BYTES 1024u
 
@@ -14,8 +15,8 @@
 int kv_endpoints(const struct ctl_call *call, char out[KV_ENDPOINTS_BYTES]);
 
 /* Likewise for the local node with this configuration file and status, whatever the environment. */
-int kv_endpoints_of_node(const char *config, const json_t *status, char out[KV_ENDPOINTS_BYTES],
-			 const char **ret_credential);
+int kv_endpoints_of_node(const char *config, const struct node_status *status,
+			 char out[KV_ENDPOINTS_BYTES], const char **ret_credential);
 
 /* Makes kv_endpoints return these endpoints, which must stay valid. */
 void kv_endpoints_preset(const char *endpoints);

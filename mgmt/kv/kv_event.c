@@ -60,8 +60,7 @@ static bool send_locally(const struct ctl_call *call, uint64_t cluster, struct d
 		if (http_client_request(socket, CTL_PATH_STATUS, false, LOCAL_MS, &code, &status,
 					error) < 0)
 			continue;
-		const char *id =
-			ask_text(json_object_get(pool_keep(status), CTL_FIELD_CLUSTER), "id", "");
+		const char *id = pool_status(pool_keep(status))->cluster.id;
 
 		if (strtoull(id, NULL, 16) == cluster && deletion_event_send(socket, e))
 			return true;

@@ -17,6 +17,7 @@
 #include "mgmt/lab/lab_process.h"
 #include "mgmt/os/quote.h"
 #include "mgmt/os/waiter.h"
+#include "mgmt/status/node_status.h"
 
 #define POLL_MS	  10u
 #define ANSWER_MS 2000u
@@ -328,13 +329,13 @@ int lab_nodes_start(const struct lab *lab, uint32_t nodes)
 enum node_verdict { NODE_NOT_YET, NODE_READY, NODE_FAILED };
 
 /* Formatted to join, or for a backup: it waits until an operator adds it, or restores that. */
-static bool waits_for_operator(const json_t *answer)
+static bool waits_for_operator(const struct node_status *answer)
 {
 	const json_t *warning;
 	const char *id;
 	size_t i;
 
-	json_array_foreach(json_object_get(answer, CTL_FIELD_WARNINGS), i, warning)
+	json_array_foreach(answer->warnings, i, warning)
 	{
 		id = json_string_value(json_object_get(warning, CTL_FIELD_ID));
 		if (id && (strcmp(id, "CAIRN-0117") == 0 || strcmp(id, "CAIRN-0139") == 0))
@@ -347,22 +348,22 @@ static enum node_verdict ask_node(const struct lab *lab, uint32_t node, bool ser
 				  char state[32])
 {
 	char path[LAB_PATH_BYTES], error[HTTP_CLIENT_ERROR_BYTES];
-	const char *word;
-	json_t *answer;
+	json_t *body;
 	long status;
 	enum node_verdict verdict = NODE_NOT_YET;
 
 	lab_state_control(lab, node, path);
 	snprintf(state, 32, "no response");
-	if (http_client_request(path, CTL_PATH_STATUS, false, ANSWER_MS, &status, &answer, error) <
-	    0)
+	if (http_client_request(path, CTL_PATH_STATUS, false, ANSWER_MS, &status, &body, error) < 0)
 		return NODE_NOT_YET;
-	word = json_string_value(json_object_get(answer, CTL_FIELD_STATE));
-	snprintf(state, 32, "%s", word ? word : "state unknown");
-	if (json_is_true(json_object_get(answer, CTL_FIELD_HEALTHY)) ||
-	    strcmp(state, CTL_NODE_DRAINED) == 0 || strcmp(state, CTL_NODE_LEARNER) == 0 ||
-	    strcmp(state, CTL_NODE_REMOVED) == 0 || strcmp(state, CTL_NODE_OTHER) == 0 ||
-	    strcmp(state, CTL_NODE_ENGINE) == 0 || waits_for_operator(answer) ||
+	const struct node_status *answer = node_status_parse(body);
+
+	json_decref(body);
+	snprintf(state, 32, "%s", node_status_text_or(answer->state, "state unknown"));
+	if (answer->is_healthy || strcmp(state, CTL_NODE_DRAINED) == 0 ||
+	    strcmp(state, CTL_NODE_LEARNER) == 0 || strcmp(state, CTL_NODE_REMOVED) == 0 ||
+	    strcmp(state, CTL_NODE_OTHER) == 0 || strcmp(state, CTL_NODE_ENGINE) == 0 ||
+	    waits_for_operator(answer) ||
 	    (!serving &&
 	     (strcmp(state, CTL_STATE_WAITING) == 0 || strcmp(state, CTL_STATE_SERVING) == 0 ||
 	      strcmp(state, CTL_NODE_JOINING) == 0 || strcmp(state, CTL_NODE_VOTING) == 0 ||
@@ -370,7 +371,7 @@ static enum node_verdict ask_node(const struct lab *lab, uint32_t node, bool ser
 		verdict = NODE_READY;
 	else if (strcmp(state, CTL_STATE_FAILED) == 0 || strcmp(state, CTL_STATE_DISK_FAILED) == 0)
 		verdict = NODE_FAILED;
-	json_decref(answer);
+	node_status_unref(answer);
 	return verdict;
 }
 

@@ -63,20 +63,14 @@ static void add_reserved(struct amount *sum, const struct hosted_catalog *c,
 /* Returns the sockets of the local daemons that belong to the cluster. */
 static json_t *find_daemons(const struct restore_space *s)
 {
-	const json_t *all = s->sockets;
-	json_t *own = json_array(), *answer;
-	uint32_t answered;
-	json_t *answers = ask_all(all, CTL_PATH_STATUS, &answered);
-	size_t i;
+	const struct status_set *statuses = ask_statuses(s->sockets);
+	json_t *own = json_array();
 
-	json_array_foreach(answers, i, answer)
-	{
-		const char *id = ask_text(json_object_get(answer, CTL_FIELD_CLUSTER), "id", "");
-
-		if (strtoull(id, NULL, 16) == cairn_cluster(s->target->client))
-			json_array_append(own, json_array_get(all, i));
-	}
-	json_decref(answers);
+	for (size_t i = 0; i < statuses->count; i++)
+		if (strtoull(statuses->node[i]->cluster.id, NULL, 16) ==
+		    cairn_cluster(s->target->client))
+			json_array_append(own, json_array_get(s->sockets, i));
+	status_set_free(statuses);
 	return own;
 }
 

@@ -14,7 +14,6 @@
 #include "mgmt/cli/ask.h"
 #include "mgmt/cli/backup_argument.h"
 #include "mgmt/cli/pool.h"
-#include "mgmt/common/backup_schedule.h"
 #include "mgmt/common/error_id.h"
 #include "mgmt/hosted/hosted_catalog.h"
 #include "mgmt/kv/log/log_access.h"
@@ -57,26 +56,22 @@ static int check_destination(const char *destination)
 /* Finds the argument, or else the schedule's destination. Only the latter sets *ret_cluster. */
 static int find_source(const struct ctl_call *call, const char **ret_source, uint64_t *ret_cluster)
 {
-	json_t *sockets, *answer;
-	uint32_t answered;
-	size_t i;
+	json_t *sockets;
 
 	*ret_source = call->argument[0];
 	int rc = call->argument_count > 0 ? CTL_EXIT_OK : ask_sockets(call, &sockets);
 
 	if (rc || call->argument_count > 0)
 		return rc;
-	const json_t *answers = pool_keep(ask_all(pool_keep(sockets), CTL_PATH_STATUS, &answered));
+	const struct status_set *answers = pool_keep_statuses(ask_statuses(pool_keep(sockets)));
 
-	json_array_foreach(answers, i, answer)
-	{
-		*ret_source =
-			ask_text(json_object_get(answer, BACKUP_SCHEDULE_FIELD), "destination", "");
-		*ret_cluster = strtoull(context_cluster_of(answer), NULL, 16);
+	STATUS_SET_FOREACH (answer, answers) {
+		*ret_source = ask_text(answer->backups, "destination", "");
+		*ret_cluster = strtoull(answer->cluster.id, NULL, 16);
 		if (**ret_source)
 			return check_destination(*ret_source);
 	}
-	return answered == 0 ? ask_fail_silent(call) : backups_fail_unscheduled();
+	return answers->answered == 0 ? ask_fail_silent(call) : backups_fail_unscheduled();
 }
 
 /* ---- list ------------------------------------------------------------------------------------ */

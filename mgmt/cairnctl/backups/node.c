@@ -74,9 +74,10 @@ int backups_open_node(const char *config, struct backup_origin *ret)
 	node = m.config;
 	ret->cluster = strtoull(ask_text(description, "cluster", ""), NULL, 16);
 	backup_clock_follow(node.control_socket);
-	const json_t *status = pool_keep(backup_origin_query(ret, output_feedback()));
+	json_t *status = pool_keep(backup_origin_query(ret, output_feedback()));
 
-	return status ? kv_endpoints_of_node(config, status, endpoints, &ret->credential)
+	return status ? kv_endpoints_of_node(config, pool_status(status), endpoints,
+					     &ret->credential)
 		      : CTL_EXIT_UNREACHABLE;
 }
 

@@ -65,9 +65,9 @@ static int print_totals(const struct ctl_call *call, const uint64_t *counts)
 /* The local daemon may belong to another cluster than the one that --endpoints refers to. */
 static int open_cluster(const struct ctl_call *call, uint64_t cluster)
 {
-	json_t *answer = NULL;
+	const struct node_status *answer = NULL;
 	int rc = ask_cluster(call, &answer);
-	const char *id = ask_text(json_object_get(pool_keep(answer), CTL_FIELD_CLUSTER), "id", "");
+	const char *id = node_status_or_empty(answer)->cluster.id;
 
 	if (!rc && strtoull(id, NULL, 16) != cluster)
 		rc = output_fail(CTL_EXIT_UNREACHABLE, ERROR_NO_CLUSTER_STATE, NULL,
@@ -78,6 +78,7 @@ static int open_cluster(const struct ctl_call *call, uint64_t cluster)
 		output_note(
 			"the cluster is still closed to clients; run cairnctl cluster open on one "
 			"of its nodes");
+	node_status_unref(answer);
 	return rc;
 }
 

@@ -19,15 +19,14 @@
 #include "mgmt/lab/lab_state.h"
 #include "mgmt/os/file.h"
 #include "mgmt/os/waiter.h"
-#include "mgmt/shared/shared_config.h"
 #include "replication/core/time_units.h"
 
 #define SHARE_CACHE_MS 6000u /* for which a client of a share may not see a new file */
 
 struct nodes {
 	struct publish at;
-	json_t *loaded;	      /* a copy of the schedule that this command changes, or NULL */
-	const json_t *status; /* of the node that choose_node() kept */
+	json_t *loaded; /* a copy of the schedule that this command changes, or NULL */
+	const struct node_status *status; /* of the node that choose_node() kept */
 	uint64_t wait_ms;
 	uint64_t existing, obsolete; /* see backups_review */
 	uint64_t rehearsed;	     /* the ID of a lab that was created for a backup, or 0 */
@@ -111,17 +110,16 @@ static bool is_foreign(const char *cluster, const char *usual)
 /* Keeps only the first serving data node, preferring one that has a schedule. */
 static int choose_node(struct nodes *n)
 {
-	uint32_t answered;
-	const json_t *answers = pool_keep(ask_all(n->at.sockets, CTL_PATH_STATUS, &answered));
+	const struct status_set *answers = pool_keep_statuses(ask_statuses(n->at.sockets));
 	size_t best = n->at.count;
 
 	for (size_t i = n->at.count; i-- > 0;) {
-		const json_t *answer = json_array_get(answers, i);
+		const struct node_status *answer = answers->node[i];
+		bool has_scheduled = best < n->at.count && answers->node[best]->backups;
 
-		if (strcmp(ask_text(answer, CTL_FIELD_STATE, ""), CTL_STATE_SERVING) == 0 &&
-		    !is_foreign(context_cluster_of(answer), context_cluster_of(answer)) &&
-		    (json_object_get(answer, BACKUP_SCHEDULE_FIELD) ||
-		     !json_object_get(json_array_get(answers, best), BACKUP_SCHEDULE_FIELD)))
+		if (node_status_is(answer, CTL_STATE_SERVING) &&
+		    !is_foreign(answer->cluster.id, answer->cluster.id) &&
+		    (answer->backups || !has_scheduled))
 			best = i;
 	}
 	if (best == n->at.count)
@@ -129,7 +127,7 @@ static int choose_node(struct nodes *n)
 				   "run cairnctl status", "no data node is serving");
 	n->at.sockets = pool_keep(json_pack("[O]", json_array_get(n->at.sockets, best)));
 	n->at.hosts[0] = n->at.hosts[best];
-	n->status = json_array_get(answers, best);
+	n->status = answers->node[best];
 	n->at.count = 1;
 	return CTL_EXIT_OK;
 }
@@ -427,7 +425,8 @@ static int take_scheduled(const struct ctl_call *call)
 	if (!rc && !schedule)
 		return backups_fail_unscheduled();
 	/* Any node may take the backup of a shared schedule. */
-	if (!rc && json_object_get(n.status, SHARED_FIELD) && json_object_get(schedule, "rclone")) {
+	if (!rc && node_status_or_empty(n.status)->shared.exists &&
+	    json_object_get(schedule, "rclone")) {
 		rc = find_majority(call, &n);
 		rc = rc ? rc : step(&n, NULL, NULL);
 	}
@@ -483,7 +482,7 @@ int backups_take(const struct ctl_call *call)
 	if (!rc && !config)
 		rc = choose_node(&n);
 	const json_t *stored = config ? pool_keep(backup_origin_schedule(config))
-				      : json_object_get(n.status, BACKUP_SCHEDULE_FIELD);
+				      : node_status_or_empty(n.status)->backups;
 
 	config = config ? config : n.at.hosts[0].lab_config;
 	run.is_continuous = ask_number(stored, "continuous_s") != 0;

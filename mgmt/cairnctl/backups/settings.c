@@ -226,13 +226,12 @@ bool backups_warn_of_retention(const json_t *previous, const json_t *schedule)
 
 static int confirm(const struct ctl_call *call, const json_t *sockets)
 {
-	const json_t *status = NULL;
-	uint32_t answered;
-	const json_t *answers = pool_keep(ask_all(sockets, CTL_PATH_STATUS, &answered));
+	const struct status_set *answers = pool_keep_statuses(ask_statuses(sockets));
+	const struct node_status *status = NULL;
 
-	for (size_t i = 0; i < json_array_size(answers); i++)
-		if (json_object_get(json_array_get(answers, i), CTL_FIELD_CLUSTER))
-			status = json_array_get(answers, i);
+	STATUS_SET_FOREACH (answer, answers)
+		if (answer->cluster.json)
+			status = answer;
 	return change_confirm(call, status, "the new schedule deletes backups");
 }
 

@@ -10,13 +10,12 @@
 
 #define POLL_MS 250u
 
-static const char *node_name(const json_t *answer)
+static const char *node_name(const struct node_status *answer)
 {
-	return ask_text(json_object_get(answer, CTL_FIELD_NODE), "name",
-			ask_text(answer, "socket", "?"));
+	return node_status_text_or(answer->node.name, answer->socket);
 }
 
-static int fail_node(const json_t *answer, const char *text)
+static int fail_node(const struct node_status *answer, const char *text)
 {
 	return output_fail(CTL_EXIT_FAILED, ERROR_SCHEDULE_UNHEALTHY,
 			   "correct the cause, then run: cairnctl backups take", "%s: %s",
@@ -31,9 +30,9 @@ int backups_fail_no_snapshot(const char *name)
 }
 
 /* Returns -1 if the node has no result for the request yet. */
-static int read_result(const json_t *answer, uint64_t requested_s)
+static int read_result(const struct node_status *answer, uint64_t requested_s)
 {
-	const json_t *b = json_object_get(answer, BACKUP_SCHEDULE_FIELD);
+	const json_t *b = answer->backups;
 
 	if (ask_number(b, "requested_s") < requested_s)
 		return -1;
@@ -50,16 +49,15 @@ static int read_result(const json_t *answer, uint64_t requested_s)
 int backups_await(const json_t *sockets, uint64_t requested_s, uint64_t wait_ms)
 {
 	const struct waiter waiter = waiter_start(wait_ms, POLL_MS);
-	uint32_t answered;
 	int rc = -1;
 
 	output_note("waiting for the backup, which continues if this command is interrupted");
 	while (rc < 0 && waiter_pause(&waiter)) {
-		json_t *answers = ask_all(sockets, CTL_PATH_STATUS, &answered);
+		const struct status_set *answers = ask_statuses(sockets);
 
-		for (size_t i = 0; i < json_array_size(answers) && rc < 0; i++)
-			rc = read_result(json_array_get(answers, i), requested_s);
-		json_decref(answers);
+		for (size_t i = 0; i < answers->count && rc < 0; i++)
+			rc = read_result(answers->node[i], requested_s);
+		status_set_free(answers);
 	}
 	return rc >= 0 ? rc
 		       : output_fail(CTL_EXIT_UNKNOWN, ERROR_SCHEDULE_UNHEALTHY,
@@ -67,9 +65,9 @@ int backups_await(const json_t *sockets, uint64_t requested_s, uint64_t wait_ms)
 				     "the backup has not finished within --wait, and continues");
 }
 
-static const char *state_of(const json_t *answer, const json_t *b)
+static const char *state_of(const struct node_status *answer, const json_t *b)
 {
-	if (!json_object_get(answer, CTL_FIELD_NODE))
+	if (!answer->node.exists)
 		return ASK_UNREACHABLE;
 	if (!b)
 		return "NONE";
@@ -82,12 +80,11 @@ static const char *state_of(const json_t *answer, const json_t *b)
 	return json_is_true(json_object_get(b, "running")) ? "RUNNING" : "OK";
 }
 
-static json_t *make_row(const json_t *answer, const json_t *b)
+static json_t *make_row(const struct node_status *answer, const json_t *b)
 {
-	const char *loss =
-		json_object_get(answer, BACKUP_LOSS_FIELD)
-			? backup_promise_interval(max_u64(ask_number(answer, BACKUP_LOSS_FIELD), 1))
-			: NULL;
+	const char *loss = answer->backup_loss_s != STATUS_UNKNOWN
+				   ? backup_promise_interval(max_u64(answer->backup_loss_s, 1))
+				   : NULL;
 
 	return json_pack("{s:s*, s:O*, s:s, s:s, s:O*, s:s*, s:O*, s:O*}", "LOSS", loss, "RECORDER",
 			 json_object_get(json_object_get(b, "recorder"), "role"), "NODE",
@@ -97,16 +94,13 @@ static json_t *make_row(const json_t *answer, const json_t *b)
 			 json_object_get(b, "keep"), "NEWEST", json_object_get(b, "newest"));
 }
 
-static int judge(const json_t *answers)
+static int judge(const struct status_set *answers)
 {
-	const json_t *answer;
 	bool scheduled = false, is_active = false;
 	int rc = CTL_EXIT_OK;
-	size_t i;
 
-	json_array_foreach(answers, i, answer)
-	{
-		const json_t *b = json_object_get(answer, BACKUP_SCHEDULE_FIELD);
+	STATUS_SET_FOREACH (answer, answers) {
+		const json_t *b = answer->backups;
 		const char *problem = ask_text(b, "error", ask_text(b, "late", NULL));
 
 		scheduled |= b != NULL;
@@ -127,28 +121,27 @@ int backups_show(const struct ctl_call *call)
 {
 	const char *columns[] = { "NODE",   "STATE", "DESTINATION", "EVERY", "KEEP",
 				  "NEWEST", NULL,    "LOSS",	    NULL };
-	json_t *rows = pool_keep(json_array()), *sockets, *answer;
+	json_t *rows = pool_keep(json_array()), *sockets;
 	const json_t *recipients = NULL;
 	int rc = ask_sockets(call, &sockets);
-	uint32_t answered;
-	size_t i;
 
 	if (rc)
 		return rc;
-	const json_t *answers = pool_keep(ask_all(pool_keep(sockets), CTL_PATH_STATUS, &answered));
+	const struct status_set *answers = pool_keep_statuses(ask_statuses(pool_keep(sockets)));
 
-	if (answered == 0)
+	if (answers->answered == 0)
 		return ask_fail_silent(call);
-	json_array_foreach(answers, i, answer)
-	{
-		const json_t *b = json_object_get(answer, BACKUP_SCHEDULE_FIELD);
+	STATUS_SET_FOREACH (answer, answers) {
+		const json_t *b = answer->backups;
 		json_t *node = json_pack("{s:s, s:s}", "name", node_name(answer), "state",
 					 state_of(answer, b));
 
 		recipients = recipients ? recipients : json_object_get(b, "recipients");
 		if (json_object_get(b, "continuous_s"))
 			columns[6] = "RECORDER";
-		json_object_set(node, "loss_s", json_object_get(answer, BACKUP_LOSS_FIELD));
+		if (answer->backup_loss_s != STATUS_UNKNOWN)
+			json_object_set_new(node, "loss_s",
+					    json_integer((json_int_t)answer->backup_loss_s));
 		json_object_update(pool_keep(node), (json_t *)b);
 		json_array_append_new(rows, call->format == CTL_JSON ? json_incref(node)
 								     : make_row(answer, b));

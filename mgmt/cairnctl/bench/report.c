@@ -128,21 +128,20 @@ static int save(const struct report *r, const char *name)
 
 /* ---- the cluster ----------------------------------------------------------------------------- */
 
-static const char *cluster_text(const json_t *status, const char *name)
+static const char *cluster_id(const struct node_status *status)
 {
-	return ask_text(json_object_get(status, CTL_FIELD_CLUSTER), name, "unknown");
+	return node_status_text_or(status->cluster.id, "unknown");
 }
 
 static int check_nodes(const struct report *r)
 {
-	const char *state = cluster_text(r->status, CTL_FIELD_STATE);
+	const char *state = node_status_text_or(r->status->cluster.state, "unknown");
 
-	for (size_t i = 0; i < json_array_size(r->statuses); i++) {
-		const json_t *status = json_array_get(r->statuses, i);
-		const char *socket = ask_text(status, "socket", ""), *trouble = ask_trouble(status);
+	for (size_t i = 0; i < r->statuses->count; i++) {
+		const struct node_status *status = r->statuses->node[i];
+		const char *socket = status->socket, *trouble = status->trouble;
 
-		if (trouble ||
-		    strcmp(cluster_text(status, "id"), cluster_text(r->status, "id")) != 0)
+		if (trouble || strcmp(cluster_id(status), cluster_id(r->status)) != 0)
 			return output_fail(CTL_EXIT_UNREACHABLE, ERROR_REPORT_NOT_READY,
 					   "cairnctl status", "%s: %s",
 					   hosts_name(socket) ? hosts_name(socket) : socket,
@@ -156,8 +155,7 @@ static int check_nodes(const struct report *r)
 
 static const json_t *resource(const struct report *r, const char *name)
 {
-	return json_object_get(json_object_get(json_object_get(r->status, "capacity"), "resources"),
-			       name);
+	return json_object_get(json_object_get(r->status->capacity, "resources"), name);
 }
 
 /* The benchmark must not fill the cluster, which would reject the writes of applications. */
@@ -183,14 +181,14 @@ static bool is_in_use(const struct report *r)
 {
 	bool is_known = false; /* a witness has no keys, whatever its cluster holds */
 
-	for (size_t i = 0; i < json_array_size(r->statuses); i++) {
-		const json_t *status = json_array_get(r->statuses, i);
-		const json_t *store = json_object_get(status, CTL_FIELD_STORE);
+	for (size_t i = 0; i < r->statuses->count; i++) {
+		const struct node_status *status = r->statuses->node[i];
+		bool has_keys = status->store.keys != STATUS_UNKNOWN &&
+				status->store.keys > status->store.tombstones;
 
-		if (ask_number(store, "keys") > ask_number(store, "tombstones") ||
-		    ask_number(json_object_get(status, "redis"), "connections") > 0)
+		if (has_keys || status->redis.connections > 0)
 			return true;
-		is_known |= strcmp(ask_text(status, CTL_FIELD_STATE, ""), CTL_STATE_SERVING) == 0;
+		is_known |= node_status_is(status, CTL_STATE_SERVING);
 	}
 	return !is_known;
 }
@@ -198,17 +196,15 @@ static bool is_in_use(const struct report *r)
 /* The hosts come in any order, but the report lists the nodes by ID. */
 static void sort_nodes(struct report *r)
 {
-	json_t *sockets = pool_keep(json_array()), *statuses = pool_keep(json_array());
+	struct status_set *statuses = pool_keep_statuses(status_set_new());
+	json_t *sockets = pool_keep(json_array());
 
 	for (uint64_t id = 0; id < NODES_MAX; id++)
-		for (size_t i = 0; i < json_array_size(r->statuses); i++) {
-			json_t *status = json_array_get(r->statuses, i);
-			const json_t *node = json_object_get(status, CTL_FIELD_NODE);
-
-			if (ask_number(node, "id") % NODES_MAX != id)
+		for (size_t i = 0; i < r->statuses->count; i++) {
+			if (r->statuses->node[i]->node.id % NODES_MAX != id)
 				continue;
 			json_array_append(sockets, json_array_get(r->sockets, i));
-			json_array_append(statuses, status);
+			status_set_add(statuses, r->statuses->node[i]);
 		}
 	r->sockets = sockets;
 	r->statuses = statuses;
@@ -217,16 +213,15 @@ static void sort_nodes(struct report *r)
 static int find_cluster(struct report *r)
 {
 	char lab[LAB_DIR_BYTES];
-	uint32_t answered;
 	int rc = lab_file_dir(r->call, lab);
 
 	rc = rc ? rc : ask_sockets(r->call, &r->sockets);
 	if (rc)
 		return rc;
-	r->statuses = pool_keep(ask_all(pool_keep(r->sockets), CTL_PATH_STATUS, &answered));
+	r->statuses = pool_keep_statuses(ask_statuses(pool_keep(r->sockets)));
 	sort_nodes(r);
-	r->status = ask_best(r->statuses);
-	r->admin.name = hosts_name(ask_text(r->status, "socket", ""));
+	r->status = node_status_or_empty(r->statuses->best);
+	r->admin.name = hosts_name(r->status->socket);
 	r->is_lab = !args_option(r->call, "hosts") && lab_file_exists(lab);
 	/* Child processes must find the same cluster. */
 	chosen_cluster()->host = NULL;
@@ -246,12 +241,11 @@ static int find_cluster(struct report *r)
 
 static void use_nodes_as_clients(struct report *r)
 {
-	for (size_t i = 0; i < json_array_size(r->statuses) && r->admin.name; i++) {
-		const json_t *status = json_array_get(r->statuses, i);
+	for (size_t i = 0; i < r->statuses->count && r->admin.name; i++) {
+		const struct node_status *status = r->statuses->node[i];
 
-		if (strcmp(ask_text(status, CTL_FIELD_STATE, ""), CTL_STATE_SERVING) == 0)
-			r->clients[r->client_count++].host.name =
-				hosts_name(ask_text(status, "socket", ""));
+		if (node_status_is(status, CTL_STATE_SERVING))
+			r->clients[r->client_count++].host.name = hosts_name(status->socket);
 	}
 	if (r->client_count == 0)
 		r->clients[r->client_count++].host = r->admin;
@@ -259,16 +253,14 @@ static void use_nodes_as_clients(struct report *r)
 
 static const char *find_endpoints(const struct report *r)
 {
-	const json_t *members = json_object_get(r->status, CTL_FIELD_MEMBERS);
-	uint64_t port = ask_number(json_object_get(r->status, CTL_FIELD_NODE), "port");
 	char lab[KV_ENDPOINTS_BYTES];
 	const char *list = "";
 
 	if (r->is_lab && !r->clients[0].address && kv_endpoints(r->call, lab) == CTL_EXIT_OK)
 		return pool_text("%s", lab);
-	for (size_t i = 0; i < json_array_size(members); i++)
-		list = pool_text("%s%s%s:%" PRIu64, list, i ? "," : "",
-				 ask_text(json_array_get(members, i), "address", ""), port);
+	MEMBER_STATUS_FOREACH (member, r->status)
+		list = pool_text("%s%s%s:%" PRIu64, list, list[0] ? "," : "", member->address,
+				 r->status->node.port);
 	return list;
 }
 
@@ -280,7 +272,7 @@ static int admit_clients(struct report *r)
 	struct process c = { 0 };
 
 	r->endpoints = find_endpoints(r);
-	if (!json_is_true(json_object_get(json_object_get(r->status, CTL_FIELD_AUTH), "enabled")))
+	if (!r->status->auth.is_enabled)
 		return CTL_EXIT_OK;
 	int code = hosts_run(r->admin.name, words, &c);
 
@@ -324,12 +316,11 @@ static int clean_up(const struct report *r)
 
 static void start_result(struct report *r)
 {
-	json_t *cluster = report_pick(json_object_get(r->status, CTL_FIELD_CLUSTER),
+	json_t *cluster = report_pick(r->status->cluster.json,
 				      (const char *[]) { "engine", "nodes", "durability", NULL });
-	const json_t *auth = json_object_get(r->status, CTL_FIELD_AUTH);
+	const json_t *auth = r->status->auth.json;
 
-	json_object_set(cluster, "shards",
-			json_object_get(json_object_get(r->status, "shards"), "count"));
+	json_object_set_new(cluster, "shards", json_integer((json_int_t)r->status->shard_count));
 	json_object_set(cluster, "authenticated", json_object_get(auth, "enabled"));
 	json_object_set(cluster, "encrypted", json_object_get(auth, "encrypt"));
 	json_object_set_new(cluster, "in_use", json_boolean(is_in_use(r)));

@@ -34,12 +34,13 @@ static json_t *ask_nodes(const struct report *r, const char *path)
 /* Returns the result of `cairn-bench qualify`, or NULL after a warning. */
 static json_t *qualify(const struct report *r, size_t index)
 {
-	const json_t *status = json_array_get(r->statuses, index), *error;
-	struct fleet_host host = { .name = hosts_name(ask_text(status, "socket", "")) };
+	const struct node_status *status = r->statuses->node[index];
+	const json_t *error;
+	struct fleet_host host = { .name = hosts_name(status->socket) };
 	struct process c = { .input = "{}", .errors = "" };
 	json_t *response;
 
-	output_note("node %" PRIu64 ": checking the hardware", ask_node_id(status));
+	output_note("node %" PRIu64 ": checking the hardware", status->node.id);
 	if (r->is_lab) {
 		response = step_qualify_config(
 			ask_text(json_array_get(ask_nodes(r, CTL_PATH_CONFIG), index), "file", ""));
@@ -103,9 +104,9 @@ static void add_finding(json_t *node, const json_t *from)
 }
 
 /* A PCI address names only a slot. Other devices keep only their type. */
-static json_t *device_of(const json_t *status)
+static json_t *device_of(const struct node_status *status)
 {
-	const char *device = ask_text(json_object_get(status, CTL_FIELD_DATAPLANE), "device", "");
+	const char *device = status->dataplane.device;
 	size_t type = strcspn(device, ":");
 
 	return json_stringn(device, strncmp(device, "pci:", 4) == 0 || !device[type]
@@ -113,20 +114,20 @@ static json_t *device_of(const json_t *status)
 					    : type + 1);
 }
 
-static json_t *describe_node(const json_t *status, const json_t *qualified)
+static json_t *describe_node(const struct node_status *status, const json_t *qualified)
 {
 	const json_t *findings = json_object_get(qualified, "findings");
-	json_t *node = pool_keep(
-		json_pack("{s:I, s:O*, s:s, s:[]}", "node", (json_int_t)ask_node_id(status),
-			  "state", json_object_get(status, CTL_FIELD_STATE), "qualification",
-			  ask_text(qualified, "result", "not checked"), "findings"));
+	json_t *node =
+		pool_keep(json_pack("{s:I, s:s, s:s, s:[]}", "node", (json_int_t)status->node.id,
+				    "state", status->state, "qualification",
+				    ask_text(qualified, "result", "not checked"), "findings"));
 
 	json_object_update(node,
-			   report_pick(json_object_get(status, CTL_FIELD_DATAPLANE),
+			   report_pick(status->dataplane.json,
 				       (const char *[]) { "version", "path", "workers", "idle",
 							  "hugepages", "file_system", NULL }));
 	json_object_update(
-		node, report_pick(json_array_get(json_object_get(status, "ports"), 0),
+		node, report_pick(json_array_get(status->ports, 0),
 				  (const char *[]) { "driver", "xdp", "mtu", "queues", NULL }));
 	json_object_set_new(node, "device", device_of(status));
 	json_object_update(
@@ -166,8 +167,8 @@ void report_qualify(struct report *r)
 {
 	json_t *nodes = json_array(), *floor = json_object();
 
-	for (size_t i = 0; i < json_array_size(r->statuses); i++) {
-		json_t *node = describe_node(json_array_get(r->statuses, i),
+	for (size_t i = 0; i < r->statuses->count; i++) {
+		json_t *node = describe_node(r->statuses->node[i],
 					     kv_signal_caught() ? NULL : qualify(r, i));
 
 		json_array_append(nodes, node);
@@ -184,7 +185,8 @@ void report_qualify(struct report *r)
 /* ---- under load ------------------------------------------------------------------------------ */
 
 struct snapshot {
-	const json_t *statuses, *counters;
+	const struct status_set *statuses;
+	const json_t *counters;
 	uint64_t at_ms;
 };
 
@@ -192,7 +194,7 @@ static struct snapshot take_snapshot(const struct report *r)
 {
 	struct snapshot s = { .counters = ask_nodes(r, CTL_PATH_COUNTERS) };
 
-	s.statuses = ask_nodes(r, CTL_PATH_STATUS);
+	s.statuses = pool_keep_statuses(ask_statuses(r->sockets));
 	s.at_ms = clock_now_ms();
 	return s;
 }
@@ -203,8 +205,7 @@ static double growth(const struct snapshot s[2], size_t index, const char *name)
 	const json_t *objects[2];
 
 	for (int i = 0; i < 2; i++) {
-		const json_t *ports =
-			json_object_get(json_array_get(s[i].statuses, index), "ports");
+		const json_t *ports = s[i].statuses->node[index]->ports;
 
 		objects[i] =
 			strchr(name, '.')
@@ -218,8 +219,9 @@ static double growth(const struct snapshot s[2], size_t index, const char *name)
 
 static json_t *node_load(const struct report *r, const struct snapshot s[2], size_t i)
 {
-	uint64_t id = ask_node_id(json_array_get(r->statuses, i));
-	const json_t *member = members_at(json_array_get(s[1].statuses, i), id);
+	uint64_t id = r->statuses->node[i]->node.id;
+	const struct member_status *member =
+		member_status_or_empty(members_at(s[1].statuses->node[i], id));
 	const json_t *node = json_array_get(json_object_get(r->result, "nodes"), i);
 	double polls = growth(s, i, "worker.polls"), speed = report_number(node, "link_mbit_s");
 	double mbit_s = fmax(growth(s, i, "rx_bytes"), growth(s, i, "tx_bytes")) * 8e-3 /
@@ -229,34 +231,32 @@ static json_t *node_load(const struct report *r, const struct snapshot s[2], siz
 
 	return json_pack("{s:I, s:f, s:f, s:f, s:o*, s:f}", "node", (json_int_t)id, "busy_percent",
 			 100 * (polls - growth(s, i, "worker.polls_idle")) / fmax(polls, 1),
-			 "cpu_wait_percent",
-			 report_number(json_object_get(member, "load"), "wait_permille") / 10,
+			 "cpu_wait_percent", report_number(member->load, "wait_permille") / 10,
 			 "mbit_s", mbit_s, "link_percent",
 			 speed > 0 ? json_real(100 * mbit_s / speed) : NULL, "dropped_percent",
 			 100 * drops / fmax(frames + drops, 1));
 }
 
-static uint64_t count_exclusions(const json_t *status)
+static uint64_t count_exclusions(const struct node_status *status)
 {
-	const json_t *members = json_object_get(status, CTL_FIELD_MEMBERS);
 	uint64_t count = 0;
 
-	for (size_t i = 0; i < json_array_size(members); i++)
-		count += ask_number(json_array_get(members, i), "evictions");
+	MEMBER_STATUS_FOREACH (member, status)
+		count += member->evictions;
 	return count;
 }
 
-static uint64_t count_members(const json_t *status)
+static uint64_t count_members(const struct node_status *status)
 {
-	return ask_number(json_object_get(status, CTL_FIELD_CLUSTER), "members");
+	return node_status_or_empty(status)->cluster.members;
 }
 
 bool report_lost_member(struct report *r)
 {
-	const json_t *before = r->last_status ? r->last_status : r->status;
+	const struct node_status *before = r->last_status ? r->last_status : r->status;
 	uint64_t start_ms = clock_now_ms();
 
-	r->last_status = ask_best(ask_nodes(r, CTL_PATH_STATUS));
+	r->last_status = pool_keep_statuses(ask_statuses(r->sockets))->best;
 	r->query_ms = clock_now_ms() - start_ms;
 	return count_exclusions(r->last_status) > count_exclusions(before) ||
 	       min_u64(count_members(before), count_members(r->last_status)) <
@@ -278,10 +278,9 @@ int report_await_members(struct report *r)
 /* A missing response would read as an idle node, and so hide the bottleneck. */
 static bool is_complete(const struct report *r, const struct snapshot *s)
 {
-	for (size_t i = 0; i < json_array_size(r->statuses); i++)
-		if (members_state_is(json_array_get(r->statuses, i), CTL_STATE_SERVING) &&
-		    (ask_trouble(json_array_get(s->statuses, i)) ||
-		     ask_trouble(json_array_get(s->counters, i))))
+	for (size_t i = 0; i < r->statuses->count; i++)
+		if (node_status_is(r->statuses->node[i], CTL_STATE_SERVING) &&
+		    (s->statuses->node[i]->trouble || ask_trouble(json_array_get(s->counters, i))))
 			return false;
 	return true;
 }
@@ -301,7 +300,7 @@ void report_observe(const struct report *r, json_t *step)
 	s[0] = take_snapshot(r);
 	clock_sleep_ms(REPORT_OBSERVE_MS);
 	s[1] = take_snapshot(r);
-	for (size_t i = 0; i < json_array_size(r->statuses); i++)
+	for (size_t i = 0; i < r->statuses->count; i++)
 		json_array_append_new(nodes, node_load(r, s, i));
 	if (is_complete(r, &s[0]) && is_complete(r, &s[1]))
 		json_object_set(step, "nodes", nodes);

@@ -11,6 +11,7 @@
 #include "mgmt/cairnctl/provision/fleet.h"
 #include "mgmt/cli/ask.h"
 #include "mgmt/cli/pool.h"
+#include "mgmt/status/status_set.h"
 
 #define REPORT_CLIENTS_MAX 16u
 #define REPORT_OBSERVE_MS  1500u
@@ -23,18 +24,19 @@ struct report_client {
 struct report {
 	const struct ctl_call *call;
 	uint64_t threads, keys, value_bytes, secs, from, to;
-	json_t *sockets, *statuses; /* of the nodes, in the same order as "nodes" in the result */
-	const json_t *status;	    /* the one that knows the cluster best */
-	struct fleet_host admin;    /* runs the commands that need any one node */
+	json_t *sockets; /* of the nodes, in the same order as "nodes" in the result */
+	const struct status_set *statuses; /* in that order too */
+	const struct node_status *status;  /* the best-informed one, or an empty one */
+	struct fleet_host admin;	   /* runs the commands that need any one node */
 	bool is_lab, may_have_credential;
 
 	struct report_client clients[REPORT_CLIENTS_MAX];
 	size_t client_count;
-	const char *name;		    /* of the credential, and the prefix of all keys */
-	const char *endpoints, *credential; /* NULL if the nodes' machines generate the load */
-	uint64_t startup_ms;		    /* time after which every load generator is ready */
-	uint64_t query_ms;		    /* time to query all nodes */
-	const json_t *last_status;	    /* of report_lost_member */
+	const char *name;		       /* of the credential, and the prefix of all keys */
+	const char *endpoints, *credential;    /* NULL if the nodes' machines generate the load */
+	uint64_t startup_ms;		       /* time after which every load generator is ready */
+	uint64_t query_ms;		       /* time to query all nodes */
+	const struct node_status *last_status; /* of report_lost_member */
 
 	json_t *result;
 };

@@ -109,14 +109,14 @@ int cluster_init(const struct ctl_call *call)
 /* Each node decides its own mode, so this asks all that can be reached. */
 static json_t *ask_read_modes(const struct ctl_call *call)
 {
-	json_t *sockets, *answers, *modes;
-	uint32_t answered;
+	json_t *sockets, *modes;
 
 	if (ask_sockets(call, &sockets) != CTL_EXIT_OK)
 		return json_array();
-	answers = ask_all(sockets, CTL_PATH_STATUS, &answered);
+	const struct status_set *answers = ask_statuses(sockets);
+
 	modes = read_modes_merge(answers);
-	json_decref(answers);
+	status_set_free(answers);
 	json_decref(sockets);
 	return modes;
 }
@@ -124,7 +124,8 @@ static json_t *ask_read_modes(const struct ctl_call *call)
 int cluster_info(const struct ctl_call *call)
 {
 	static const char *const columns[] = { "NAME", "VALUE", NULL };
-	json_t *answer, *rows, *value, *modes;
+	const struct node_status *answer;
+	json_t *rows, *value, *modes;
 	const char *name;
 	size_t i;
 	int rc = ask_cluster(call, &answer);
@@ -133,15 +134,15 @@ int cluster_info(const struct ctl_call *call)
 		return rc;
 	modes = ask_read_modes(call);
 	if (call->format == CTL_JSON) {
-		rc = output_json(
-			"cairn.cluster/1",
-			json_pack("{s:O, s:O, s:O*, s:O}", CTL_FIELD_CLUSTER,
-				  json_object_get(answer, CTL_FIELD_CLUSTER), CTL_FIELD_MEMBERS,
-				  json_object_get(answer, CTL_FIELD_MEMBERS), "leaders",
-				  json_object_get(answer, "leaders"), "read_modes", modes));
+		rc = output_json("cairn.cluster/1",
+				 json_pack("{s:O, s:O, s:O*, s:O}", CTL_FIELD_CLUSTER,
+					   answer->cluster.json, CTL_FIELD_MEMBERS,
+					   json_object_get(answer->json, CTL_FIELD_MEMBERS),
+					   "leaders", json_object_get(answer->json, "leaders"),
+					   "read_modes", modes));
 	} else {
 		rows = json_array();
-		json_object_foreach(json_object_get(answer, CTL_FIELD_CLUSTER), name, value)
+		json_object_foreach(answer->cluster.json, name, value)
 		{
 			json_array_append_new(
 				rows, json_pack("{s:s, s:O}", "NAME", name, "VALUE", value));
@@ -154,7 +155,7 @@ int cluster_info(const struct ctl_call *call)
 		rc = output_table(call, columns, rows);
 	}
 	json_decref(modes);
-	json_decref(answer);
+	node_status_unref(answer);
 	return rc;
 }
 
@@ -162,7 +163,7 @@ int cluster_copies(const struct ctl_call *call)
 {
 	uint64_t copies, started = clock_now_ms();
 	char arguments[64];
-	json_t *answer;
+	const struct node_status *answer;
 	int rc;
 
 	if (!args_u64(call->argument[0], &copies) || copies < 1 || copies > NODES_MAX)
@@ -180,36 +181,34 @@ int cluster_copies(const struct ctl_call *call)
 		 args_option(call, "force") ? "&force=1" : "");
 	if (!rc)
 		rc = ask_command(call, answer, arguments);
-	json_decref(answer);
+	node_status_unref(answer);
 	return rc ? rc : change_report(call, "agreed on", started);
 }
 
 /* Returns the fix of CAIRN-0175 if the node reports it, and otherwise NULL. */
-static const char *awaits_founders(const json_t *status)
+static const char *awaits_founders(const struct node_status *status)
 {
 	const json_t *warning;
 	size_t i;
 
-	json_array_foreach(json_object_get(status, CTL_FIELD_WARNINGS), i, warning)
-		if (strcmp(ask_text(warning, "id", ""), "CAIRN-0175") == 0)
-			return ask_text(warning, CTL_FIELD_CURE, "");
+	json_array_foreach(status->warnings, i,
+			   warning) if (strcmp(ask_text(warning, "id", ""), "CAIRN-0175") ==
+					0) return ask_text(warning, CTL_FIELD_CURE, "");
 	return NULL;
 }
 
 int cluster_resume(const struct ctl_call *call)
 {
 	uint64_t started = clock_now_ms();
-	const json_t *cluster;
 	bool bootstraps = args_option(call, "bootstrap") != NULL;
 	unsigned heard, voters;
-	json_t *answer;
+	const struct node_status *answer;
 	int rc = ask_cluster(call, &answer);
 
 	if (rc)
 		return rc;
-	cluster = json_object_get(answer, CTL_FIELD_CLUSTER);
-	heard = (unsigned)ask_number(cluster, "voters_heard");
-	voters = (unsigned)ask_number(cluster, "voters");
+	heard = (unsigned)answer->cluster.voters_heard;
+	voters = (unsigned)answer->cluster.voters;
 	if (heard <= voters / 2)
 		rc = output_fail(CTL_EXIT_CONFLICT, "CAIRN-0176", "start a majority of the voters",
 				 "cannot resume: only %u of %u voters are running", heard, voters);
@@ -226,14 +225,14 @@ int cluster_resume(const struct ctl_call *call)
 						 "nodes have, they stay lost");
 	if (!rc)
 		rc = ask_command(call, answer, bootstraps ? "verb=resume&force=1" : "verb=resume");
-	json_decref(answer);
+	node_status_unref(answer);
 	return rc ? rc : change_report(call, "resumed", started);
 }
 
 int cluster_open(const struct ctl_call *call)
 {
 	uint64_t started = clock_now_ms();
-	json_t *answer;
+	const struct node_status *answer;
 	int rc = change_options(call);
 
 	if (!rc)
@@ -241,6 +240,6 @@ int cluster_open(const struct ctl_call *call)
 	if (rc)
 		return rc;
 	rc = ask_command(call, answer, "verb=open");
-	json_decref(answer);
+	node_status_unref(answer);
 	return rc ? rc : change_report(call, "open for programs", started);
 }

@@ -35,22 +35,14 @@ static int fail(enum ctl_exit code, enum problem_id id, const char *text)
 /* ---- running --------------------------------------------------------------------------------- */
 
 /* Prefers a node that serves. Any other node explains in its response why it cannot verify. */
-static const json_t *choose_node(const json_t *answers)
+static const struct node_status *choose_node(const struct status_set *answers)
 {
-	const json_t *answer;
-	size_t i;
-
-	json_array_foreach((json_t *)answers, i, answer)
-	{
-		if (strcmp(ask_text(answer, CTL_FIELD_STATE, ""), CTL_STATE_SERVING) == 0 &&
-		    json_is_true(json_object_get(answer, CTL_FIELD_HEALTHY)))
+	STATUS_SET_FOREACH (answer, answers)
+		if (node_status_is(answer, CTL_STATE_SERVING) && answer->is_healthy)
 			return answer;
-	}
-	json_array_foreach((json_t *)answers, i, answer)
-	{
-		if (json_object_get(answer, CTL_FIELD_NODE))
+	STATUS_SET_FOREACH (answer, answers)
+		if (answer->node.exists)
 			return answer;
-	}
 	return NULL;
 }
 
@@ -332,9 +324,7 @@ int cluster_verify(const struct ctl_call *call)
 {
 	struct run run = { .progress_ms = clock_now_ms() };
 	uint64_t timeout_ns = 0;
-	json_t *sockets, *answers;
-	const json_t *node;
-	uint32_t answered;
+	json_t *sockets;
 	int rc = args_duration(call, "timeout",
 			       (struct ctl_range) { NSEC_PER_MSEC, SEC_PER_DAY * NSEC_PER_SEC },
 			       &timeout_ns);
@@ -343,16 +333,17 @@ int cluster_verify(const struct ctl_call *call)
 		rc = ask_sockets(call, &sockets);
 	if (rc != 0)
 		return rc;
-	answers = ask_all(sockets, CTL_PATH_STATUS, &answered);
+	const struct status_set *answers = ask_statuses(sockets);
+	const struct node_status *node = choose_node(answers);
+
 	json_decref(sockets);
-	node = choose_node(answers);
-	run.socket = ask_text(node, "socket", "");
+	run.socket = node_status_or_empty(node)->socket;
 	run.waiter = waiter_start(timeout_ns ? timeout_ns / NSEC_PER_MSEC : WAITER_FOREVER,
 				  WAITER_BACKOFF);
 	rc = node ? run_to_end(&run) : ask_fail_silent(call);
 	if (rc == 0)
-		rc = report_all(call, &run, json_object_get(node, CTL_FIELD_HOSTED) != NULL);
+		rc = report_all(call, &run, node_status_or_empty(node)->hosted != NULL);
 	json_decref(run.answer);
-	json_decref(answers);
+	status_set_free(answers);
 	return rc;
 }

@@ -15,89 +15,87 @@
 #include "mgmt/os/clock.h"
 #include "replication/core/types.h"
 
-static bool is_member(const struct change_goal *goal, const json_t *answer)
+static bool is_member(const struct change_goal *goal, const struct node_status *answer)
 {
 	return members_state_is(members_at(answer, goal->node), CTL_STATE_SERVING) &&
 	       members_node_settled(answer, goal->node);
 }
 
 /* A witness never serves, and is never drained. */
-static bool is_undrained(const struct change_goal *goal, const json_t *answer)
+static bool is_undrained(const struct change_goal *goal, const struct node_status *answer)
 {
 	return is_member(goal, answer) ||
-	       strcmp(ask_text(members_at(answer, goal->node), "role", ""), "witness") == 0;
+	       member_status_or_empty(members_at(answer, goal->node))->is_witness;
 }
 
 /*
  * A member that is left out starts anew, and votes again only then: a second drain before that
  * could cost the majority.
  */
-static bool is_drained(const struct change_goal *goal, const json_t *answer)
+static bool is_drained(const struct change_goal *goal, const struct node_status *answer)
 {
-	const json_t *member = members_at(answer, goal->node);
+	const struct member_status *member = members_at(answer, goal->node);
 
-	return member && strcmp(ask_text(member, "role", ""), "out") == 0 &&
+	return member && member->is_out &&
 	       (!goal->alive || (members_state_is(member, CTL_NODE_DRAINED) &&
-				 members_incarnation(member) > goal->incarnation));
+				 member->incarnation > goal->incarnation));
 }
 
-static bool is_heard(const struct change_goal *goal, const json_t *answer)
+static bool is_heard(const struct change_goal *goal, const struct node_status *answer)
 {
-	return json_is_true(json_object_get(members_at(answer, goal->node), "heard"));
+	return member_status_or_empty(members_at(answer, goal->node))->is_heard;
 }
 
-static bool is_gone(const struct change_goal *goal, const json_t *answer)
+static bool is_gone(const struct change_goal *goal, const struct node_status *answer)
 {
 	return !members_at(answer, goal->node) && members_node_settled(answer, goal->node);
 }
 
-static bool is_to_go_out(const json_t *member)
+static bool is_to_go_out(const struct member_status *member)
 {
-	return member && !members_state_is(member, CTL_NODE_LEAVING) &&
-	       json_is_true(json_object_get(member, "drained"));
+	return member && !members_state_is(member, CTL_NODE_LEAVING) && member->is_drained;
 }
 
 /* A node that is no longer listed counts too. */
-static bool is_to_be_removed(const json_t *member)
+static bool is_to_be_removed(const struct member_status *member)
 {
-	return !json_is_false(json_object_get(member, "leaving"));
+	return !member || member->is_leaving;
 }
 
 /* ---- commands -------------------------------------------------------------------------------- */
 
 struct change {
 	const char *verb;
-	bool (*reached)(const struct change_goal *goal, const json_t *answer);
-	bool (*wanted)(const json_t *member);
+	bool (*reached)(const struct change_goal *goal, const struct node_status *answer);
+	bool (*wanted)(const struct member_status *member);
 	const char *danger; /* to confirm, with the name and address; NULL: harmless */
 	const char *done;
 };
 
 /* refuse_change: what cannot be, said more clearly than the cluster's answer would. */
-static int refuse_change(const struct change *change, const json_t *member)
+static int refuse_change(const struct change *change, const struct member_status *member)
 {
-	if (strcmp(change->verb, "drain") != 0 ||
-	    strcmp(ask_text(member, "role", ""), "witness") != 0)
+	if (strcmp(change->verb, "drain") != 0 || !member->is_witness)
 		return CTL_EXIT_OK;
 	return output_fail(CTL_EXIT_USAGE, "CAIRN-0320",
 			   "for maintenance, stop the witness while all data nodes are healthy. To "
 			   "remove it permanently, run: cairnctl node remove NODE",
 			   "'%s' is a witness: it holds no data and cannot be drained",
-			   ask_text(member, "name", "?"));
+			   member->name);
 }
 
 /* Without --force, the view service refuses a change that would cause an outage. */
-static int warn_of_outage(const struct ctl_call *call, const struct change *change, json_t *answer,
-			  const json_t *member)
+static int warn_of_outage(const struct ctl_call *call, const struct change *change,
+			  const struct node_status *answer, const struct member_status *member)
 {
 	bool drains = strcmp(change->verb, "drain") == 0;
-	json_t *answers = json_pack("[O]", answer);
+	const struct status_set *answers = status_set_of(answer);
 	int rc = CTL_EXIT_OK;
 
 	if (drains || strcmp(change->verb, "remove") == 0)
-		rc = outage_confirm(call, answers, members_number(member),
+		rc = outage_confirm(call, answers, member->node,
 				    drains ? OUTAGE_DRAIN : OUTAGE_REMOVE);
-	json_decref(answers);
+	status_set_free(answers);
 	return rc;
 }
 
@@ -107,8 +105,8 @@ static int change_node(const struct ctl_call *call, const struct change *change)
 	bool force = args_option(call, "force") != NULL;
 	uint64_t started = clock_now_ms();
 	char arguments[ASK_PATH_BYTES], what[160];
-	const json_t *member;
-	json_t *answer;
+	const struct member_status *member;
+	const struct node_status *answer;
 	int rc = change_options(call);
 
 	if (!rc)
@@ -121,22 +119,22 @@ static int change_node(const struct ctl_call *call, const struct change *change)
 	else
 		rc = refuse_change(change, member);
 	snprintf(what, sizeof(what), change->danger ? change->danger : "--force: '%s' at %s",
-		 ask_text(member, "name", "?"), ask_text(member, "address", "?"));
+		 member ? member->name : "?", member ? member->address : "?");
 	if (!rc && force)
 		rc = warn_of_outage(call, change, answer, member);
 	if (!rc && (change->danger || force))
 		rc = change_confirm(call, answer, what);
-	struct change_goal goal = { .node = member ? members_number(member) : 0,
+	struct change_goal goal = { .node = member ? member->node : 0,
 				    .reached = change->reached,
 				    .wanted = change->wanted,
 				    .other = NODES_MAX,
 				    .alive = members_state_is(member, CTL_STATE_SERVING),
-				    .incarnation = members_incarnation(member) };
+				    .incarnation = member ? member->incarnation : 0 };
 	snprintf(arguments, sizeof(arguments), "verb=%s&node=%u%s", change->verb,
 		 (unsigned)goal.node, force ? "&force=1" : "");
 	if (!rc)
 		rc = ask_command(call, answer, arguments);
-	json_decref(answer);
+	node_status_unref(answer);
 	if (!rc)
 		rc = change_await(call, &goal);
 	return rc ? rc : change_report(call, change->done, started);
@@ -215,9 +213,9 @@ static int replace(const struct ctl_call *call, const char *old, const char *nam
 {
 	uint64_t started = clock_now_ms();
 	struct new_node add;
-	const json_t *member;
+	const struct member_status *member;
 	char what[160];
-	json_t *answer;
+	const struct node_status *answer;
 	int rc = read_add(call, name, &add);
 
 	if (!rc && (add.learner || add.witness))
@@ -232,12 +230,12 @@ static int replace(const struct ctl_call *call, const char *old, const char *nam
 		rc = members_fail(answer, old);
 	snprintf(what, sizeof(what),
 		 "node '%s' at %s will be removed permanently once '%s' is a member",
-		 ask_text(member, "name", "?"), ask_text(member, "address", "?"), name);
+		 member ? member->name : "?", member ? member->address : "?", name);
 	if (!rc)
 		rc = change_confirm(call, answer, what);
-	add.replaces = member ? (int)members_number(member) : -1;
-	add.witness |= strcmp(ask_text(member, "role", ""), "witness") == 0;
-	json_decref(answer);
+	add.replaces = member ? (int)member->node : -1;
+	add.witness |= member && member->is_witness;
+	node_status_unref(answer);
 	if (!rc)
 		rc = add_node(call, &add);
 	if (!rc)
@@ -260,18 +258,17 @@ int member_add(const struct ctl_call *call)
 }
 
 /* refuse_address: it is heard, so that is where it is. */
-static int refuse_address(const json_t *member, const char *address)
+static int refuse_address(const struct member_status *member, const char *address)
 {
-	const char *now = ask_text(member, "address", "");
+	const char *now = member->address;
 
-	if (!json_is_true(json_object_get(member, "heard")) || strcmp(now, address) == 0)
+	if (!member->is_heard || strcmp(now, address) == 0)
 		return CTL_EXIT_OK;
 	return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0315",
 			   "to move the node, run cairnctl node address, or change its [net] "
 			   "address and restart it",
-			   "node %u (%s) is responding at %s, not at %s",
-			   (unsigned)members_number(member), ask_text(member, "name", "-"), now,
-			   address);
+			   "node %u (%s) is responding at %s, not at %s", (unsigned)member->node,
+			   member->name, now, address);
 }
 
 int member_address(const struct ctl_call *call)
@@ -279,8 +276,8 @@ int member_address(const struct ctl_call *call)
 	const char *address = call->argument[1];
 	uint64_t started = clock_now_ms();
 	char arguments[ASK_PATH_BYTES];
-	const json_t *member;
-	json_t *answer;
+	const struct member_status *member;
+	const struct node_status *answer;
 	int rc = check_address("ADDRESS", address);
 
 	if (!rc)
@@ -291,14 +288,14 @@ int member_address(const struct ctl_call *call)
 		return rc;
 	member = members_find(answer, call->argument[0]);
 	rc = member ? refuse_address(member, address) : members_fail(answer, call->argument[0]);
-	struct change_goal goal = { .node = member ? members_number(member) : 0,
+	struct change_goal goal = { .node = member ? member->node : 0,
 				    .reached = is_heard,
 				    .other = NODES_MAX };
 	snprintf(arguments, sizeof(arguments), "verb=address&node=%u&address=%s",
 		 (unsigned)goal.node, address);
 	if (!rc)
 		rc = ask_command(call, answer, arguments);
-	json_decref(answer);
+	node_status_unref(answer);
 	if (!rc)
 		rc = change_await(call, &goal);
 	return rc ? rc : change_report(call, "found there", started);
@@ -308,7 +305,8 @@ int member_list(const struct ctl_call *call)
 {
 	static const char *const columns[] = { "NODE",	"ID",	       "ROLE",	  "STATE", "HEARD",
 					       "EPOCH", "INCARNATION", "ADDRESS", NULL };
-	json_t *answer, *one;
+	const struct node_status *answer;
+	const struct status_set *one;
 	int rc = ask_cluster(call, &answer);
 
 	if (rc)
@@ -316,12 +314,12 @@ int member_list(const struct ctl_call *call)
 	if (call->format == CTL_JSON) {
 		rc = output_json("cairn.members/1",
 				 json_pack("{s:O}", CTL_FIELD_MEMBERS,
-					   json_object_get(answer, CTL_FIELD_MEMBERS)));
+					   json_object_get(answer->json, CTL_FIELD_MEMBERS)));
 	} else {
-		one = json_pack("[O]", answer);
+		one = status_set_of(answer);
 		rc = output_table(call, columns, status_rows(one));
-		json_decref(one);
+		status_set_free(one);
 	}
-	json_decref(answer);
+	node_status_unref(answer);
 	return rc;
 }

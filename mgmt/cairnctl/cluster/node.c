@@ -15,44 +15,37 @@
 #define POLL_MS	  50u
 #define WAIT_NS	  60000000000ull
 
-static bool is_named(const json_t *answer, const char *text)
+static bool is_named(const struct node_status *answer, const char *text)
 {
-	const json_t *node = json_object_get(answer, CTL_FIELD_NODE);
 	uint64_t number;
 
-	return strcmp(ask_text(node, "name", ""), text) == 0 ||
-	       (args_u64(text, &number) && json_is_integer(json_object_get(node, "id")) &&
-		(uint64_t)json_integer_value(json_object_get(node, "id")) == number);
+	return strcmp(answer->node.name, text) == 0 ||
+	       (args_u64(text, &number) && answer->node.id == number);
 }
 
 /* names_of: of those that answer, for a message. */
-static void names_of(const json_t *answers, char *out, size_t bytes)
+static void names_of(const struct status_set *answers, char *out, size_t bytes)
 {
-	const json_t *answer;
-	size_t i, n = 0;
+	size_t n = 0;
 
 	out[0] = '\0';
-	json_array_foreach((json_t *)answers, i, answer)
-	{
-		const json_t *node = json_object_get(answer, CTL_FIELD_NODE);
-
-		if (node && n < bytes)
+	STATUS_SET_FOREACH (answer, answers) {
+		if (answer->node.exists && n < bytes)
 			n += (size_t)snprintf(out + n, bytes - n, "%s%s", n ? ", " : "",
-					      ask_text(node, "name", "?"));
+					      answer->node.name);
 	}
 }
 
 /* choose: the node of that name or number, or, without one, the only one there is. */
-static int choose(const struct ctl_call *call, const json_t *answers, const json_t **ret_node)
+static int choose(const struct ctl_call *call, const struct status_set *answers,
+		  const struct node_status **ret_node)
 {
 	const char *text = call->argument_count ? call->argument[0] : NULL;
-	const json_t *answer;
-	size_t i, found = 0;
+	size_t found = 0;
 	char names[200];
 
-	json_array_foreach((json_t *)answers, i, answer)
-	{
-		if (json_object_get(answer, CTL_FIELD_NODE) && (!text || is_named(answer, text))) {
+	STATUS_SET_FOREACH (answer, answers) {
+		if (answer->node.exists && (!text || is_named(answer, text))) {
 			*ret_node = answer;
 			found++;
 		}
@@ -60,7 +53,7 @@ static int choose(const struct ctl_call *call, const json_t *answers, const json
 	names_of(answers, names, sizeof(names));
 	if (names[0] == '\0')
 		return ask_fail_silent(call);
-	if (found > 1 || (!text && json_array_size(answers) > 1))
+	if (found > 1 || (!text && answers->count > 1))
 		return output_fail(CTL_EXIT_USAGE, "CAIRN-0612", "specify a node name or --socket",
 				   "several nodes are reachable from this machine: %s", names);
 	if (found == 0)
@@ -116,11 +109,13 @@ static int await(const char *socket, const char *name, bool stop, uint64_t wait_
 					     &body, error);
 
 		if (rc == 0) {
-			const char *state = ask_text(body, CTL_FIELD_STATE, "?");
+			const struct node_status *now = node_status_parse(body);
+			const char *state = node_status_text_or(now->state, "?");
 
 			if (strcmp(state, last) != 0)
 				output_note("%s %s", name, state);
 			snprintf(last, sizeof(last), "%s", state);
+			node_status_unref(now);
 			json_decref(body);
 			if (!on_its_way(last, stop))
 				break;
@@ -142,9 +137,9 @@ static int await(const char *socket, const char *name, bool stop, uint64_t wait_
 static int act(const struct ctl_call *call, const char *path, uint64_t wait_ns)
 {
 	char error[HTTP_CLIENT_ERROR_BYTES];
-	json_t *sockets, *answers = NULL, *body;
-	const json_t *node = NULL;
-	uint32_t answered;
+	json_t *sockets, *body;
+	const struct status_set *answers;
+	const struct node_status *node = NULL;
 	long status;
 	int rc = args_duration(call, "wait", (struct ctl_range) { 0, 86400000000000ull }, &wait_ns);
 
@@ -152,15 +147,15 @@ static int act(const struct ctl_call *call, const char *path, uint64_t wait_ns)
 		rc = ask_sockets(call, &sockets);
 	if (rc)
 		return rc;
-	answers = ask_all(sockets, CTL_PATH_STATUS, &answered);
+	answers = ask_statuses(sockets);
 	json_decref(sockets);
 	rc = choose(call, answers, &node);
 	if (!rc && (strcmp(path, CTL_PATH_STOP) == 0 ||
 		    strncmp(path, CTL_PATH_RESTART, strlen(CTL_PATH_RESTART)) == 0))
-		rc = outage_confirm(call, answers, ask_node_id(node), OUTAGE_STOP);
+		rc = outage_confirm(call, answers, node->node.id, OUTAGE_STOP);
 	if (!rc) {
-		const char *socket = ask_text(node, "socket", "");
-		const char *name = ask_text(json_object_get(node, CTL_FIELD_NODE), "name", "?");
+		const char *socket = node->socket;
+		const char *name = node->node.name;
 
 		rc = http_client_request(socket, path, true, ANSWER_MS, &status, &body, error);
 		if (rc < 0) {
@@ -176,7 +171,7 @@ static int act(const struct ctl_call *call, const char *path, uint64_t wait_ns)
 		if (!rc && wait_ns > 0)
 			rc = await(socket, name, strcmp(path, CTL_PATH_STOP) == 0, wait_ns);
 	}
-	json_decref(answers);
+	status_set_free(answers);
 	return rc;
 }
 

@@ -7,7 +7,6 @@
 #include "mgmt/cli/change.h"
 #include "mgmt/cli/members.h"
 #include "mgmt/cli/outage.h"
-#include "mgmt/common/backup_schedule.h"
 #include "mgmt/common/error_id.h"
 #include "mgmt/common/problem.h"
 #include "mgmt/kv/kv_signal.h"
@@ -21,78 +20,61 @@
 
 void restart_refresh(struct restart *r)
 {
-	uint32_t answered;
-
-	json_decref(r->answers);
-	r->answers = ask_all(r->sockets, CTL_PATH_STATUS, &answered);
+	status_set_free(r->answers);
+	r->answers = ask_statuses(r->sockets);
 	if (!r->plan)
-		r->plan = json_incref(ask_best(r->answers));
+		r->plan = node_status_ref(r->answers->best);
 }
 
-static const json_t *part(const json_t *answer, const char *group, const char *name)
+const struct node_status *restart_own_status(const struct restart *r, uint64_t node)
 {
-	return json_object_get(json_object_get(answer, group), name);
-}
+	const char *cluster = node_status_or_empty(r->plan)->cluster.id;
 
-const json_t *restart_own_status(const struct restart *r, uint64_t node)
-{
-	const json_t *answer;
-	size_t i;
-
-	json_array_foreach(r->answers, i, answer)
-	{
-		if (json_equal(part(answer, CTL_FIELD_CLUSTER, "id"),
-			       part(r->plan, CTL_FIELD_CLUSTER, "id")) &&
-		    ask_node_id(answer) == node)
+	STATUS_SET_FOREACH (answer, r->answers)
+		if (cluster[0] && strcmp(answer->cluster.id, cluster) == 0 &&
+		    answer->node.id == node)
 			return answer;
-	}
 	return NULL;
 }
 
-static uint64_t incarnation_of(const json_t *own)
+static bool in_service(const char *state)
 {
-	return members_incarnation(json_object_get(own, CTL_FIELD_NODE));
-}
-
-static bool in_service(const json_t *node)
-{
-	return members_state_is(node, CTL_STATE_SERVING) ||
-	       members_state_is(node, CTL_NODE_VOTING) || members_state_is(node, CTL_NODE_LEARNER);
+	return strcmp(state, CTL_STATE_SERVING) == 0 || strcmp(state, CTL_NODE_VOTING) == 0 ||
+	       strcmp(state, CTL_NODE_LEARNER) == 0;
 }
 
 /*
  * Whether the node and all healthy peers agree that its current incarnation is in service. If not,
  * `text` gives the reason.
  */
-static bool is_healthy(const struct restart *r, const json_t *member, char text[RESTART_TEXT_BYTES])
+static bool is_healthy(const struct restart *r, const struct member_status *member,
+		       char text[RESTART_TEXT_BYTES])
 {
-	const char *name = ask_text(member, "name", "?");
-	uint64_t node = members_number(member);
-	const json_t *own = restart_own_status(r, node), *other;
-	size_t i;
+	const char *name = member->name;
+	const struct node_status *own = node_status_or_empty(restart_own_status(r, member->node));
 
 	snprintf(text, RESTART_TEXT_BYTES, "%s is %s", name,
-		 ask_text(own, CTL_FIELD_STATE, ASK_UNREACHABLE));
-	if (!in_service(own))
+		 node_status_text_or(own->state, ASK_UNREACHABLE));
+	if (!in_service(own->state))
 		return false;
-	if (members_state_is(own, CTL_NODE_LEARNER))
+	if (node_status_is(own, CTL_NODE_LEARNER))
 		return true; /* no quorum depends on a learner */
 	snprintf(text, RESTART_TEXT_BYTES, "%s is unhealthy", name);
-	if (!json_is_true(json_object_get(own, CTL_FIELD_HEALTHY)))
+	if (!own->is_healthy)
 		return false;
-	json_array_foreach(r->answers, i, other)
-	{
-		const json_t *seen = members_at(other, node);
-		const json_t *lag = json_array_get(json_object_get(other, "lag"), node);
+	STATUS_SET_FOREACH (other, r->answers) {
+		const struct member_status *seen =
+			member_status_or_empty(members_at(other, member->node));
+		uint64_t lag = other->lag[member->node % NODES_MAX];
 
-		if (!json_is_true(json_object_get(other, CTL_FIELD_HEALTHY)))
+		if (!other->is_healthy)
 			continue;
 		snprintf(text, RESTART_TEXT_BYTES, "%s is %s according to %s", name,
-			 in_service(seen) ? "catching up"
-					  : ask_text(seen, CTL_FIELD_STATE, "unknown"),
-			 ask_text(json_object_get(other, CTL_FIELD_NODE), "name", "?"));
-		if (!in_service(seen) || members_incarnation(seen) != incarnation_of(own) ||
-		    json_integer_value(lag) > LAG_MAX)
+			 in_service(seen->state) ? "catching up"
+						 : node_status_text_or(seen->state, "unknown"),
+			 other->node.name);
+		if (!in_service(seen->state) || seen->incarnation != own->node.incarnation ||
+		    (lag != STATUS_UNKNOWN && lag > LAG_MAX))
 			return false;
 	}
 	return true;
@@ -100,11 +82,9 @@ static bool is_healthy(const struct restart *r, const json_t *member, char text[
 
 bool restart_all_healthy(const struct restart *r, char text[RESTART_TEXT_BYTES])
 {
-	const json_t *best = ask_best(r->answers), *member;
-	size_t i;
+	const struct node_status *best = r->answers->best;
 
-	json_array_foreach(json_object_get(best ? best : r->plan, CTL_FIELD_MEMBERS), i, member)
-	{
+	MEMBER_STATUS_FOREACH (member, best ? best : r->plan) {
 		if (members_is_wanted(member) && !is_healthy(r, member, text))
 			return false;
 	}
@@ -118,19 +98,18 @@ static bool can_spare(const struct restart *r, uint32_t nodes)
 	struct problem p;
 
 	for (uint64_t node = 0; node < NODES_MAX; node++)
-		if ((nodes >> node & 1) &&
-		    members_is_wanted(members_at(ask_best(r->answers), node)) &&
+		if ((nodes >> node & 1) && members_is_wanted(members_at(r->answers->best, node)) &&
 		    outage_follows(r->answers, node, OUTAGE_STOP, &p))
 			return false;
 	return true;
 }
 
 /* Validate a node's configuration file, and add the node to those to lock. */
-static int enlist(struct restart *r, const json_t *member)
+static int enlist(struct restart *r, const struct member_status *member)
 {
-	const char *name = ask_text(member, "name", "?");
-	const char *socket =
-		ask_text(restart_own_status(r, members_number(member)), "socket", NULL);
+	const char *name = member->name;
+	const struct node_status *own = restart_own_status(r, member->node);
+	const char *socket = own ? own->socket : NULL;
 	char text[HTTP_CLIENT_ERROR_BYTES];
 	int rc = CTL_EXIT_OK;
 	json_t *body;
@@ -207,17 +186,15 @@ static int fail(const char *name, const char *why)
 /* Whether every standby of a hosted database is ready, apart from those that have failed. */
 static bool standbys_are_warm(const struct restart *r, char text[RESTART_TEXT_BYTES])
 {
-	const json_t *answer, *database;
-	size_t i, k;
+	const json_t *database;
+	size_t k;
 
-	json_array_foreach(r->answers, i, answer)
-	{
-		json_array_foreach(json_object_get(answer, CTL_FIELD_HOSTED), k, database)
+	STATUS_SET_FOREACH (answer, r->answers) {
+		json_array_foreach(answer->hosted, k, database)
 		{
 			snprintf(text, RESTART_TEXT_BYTES,
 				 "the hosted database %s is not ready on %s",
-				 ask_text(database, "name", "?"),
-				 ask_text(json_object_get(answer, CTL_FIELD_NODE), "name", "?"));
+				 ask_text(database, "name", "?"), answer->node.name);
 			if (json_is_true(json_object_get(database, "warming")))
 				return false;
 		}
@@ -228,9 +205,8 @@ static bool standbys_are_warm(const struct restart *r, char text[RESTART_TEXT_BY
 /* Whether each node could take over a continuous backup that is working. */
 static bool recorders_are_ready(const struct restart *r)
 {
-	for (size_t i = 0; i < json_array_size(r->answers); i++) {
-		const json_t *b =
-			json_object_get(json_array_get(r->answers, i), BACKUP_SCHEDULE_FIELD);
+	STATUS_SET_FOREACH (answer, r->answers) {
+		const json_t *b = answer->backups;
 
 		if (json_object_get(b, "continuous_s") && !json_object_get(b, "late") &&
 		    !json_object_get(b, "error") &&
@@ -242,14 +218,15 @@ static bool recorders_are_ready(const struct restart *r)
 }
 
 /* Whether a hosted database that was healthy on the node still exists, but is not healthy now. */
-static bool lost_database(const json_t *before, const json_t *own, char text[RESTART_TEXT_BYTES])
+static bool lost_database(const struct node_status *before, const struct node_status *own,
+			  char text[RESTART_TEXT_BYTES])
 {
 	const json_t *old, *now;
 	size_t i, k;
 
-	json_array_foreach(json_object_get(before, CTL_FIELD_HOSTED), i, old)
+	json_array_foreach(before->hosted, i, old)
 	{
-		json_array_foreach(json_object_get(own, CTL_FIELD_HOSTED), k, now)
+		json_array_foreach(own->hosted, k, now)
 		{
 			snprintf(text, RESTART_TEXT_BYTES, "its hosted database %s is unhealthy",
 				 ask_text(now, "name", "?"));
@@ -263,23 +240,23 @@ static bool lost_database(const json_t *before, const json_t *own, char text[RES
 }
 
 /* Whether the node has restarted since `before`, and has lost no gateway or hosted database. */
-static bool is_back(const json_t *before, const json_t *own, char text[RESTART_TEXT_BYTES])
+static bool is_back(const struct node_status *before, const struct node_status *own,
+		    char text[RESTART_TEXT_BYTES])
 {
 	snprintf(text, RESTART_TEXT_BYTES, "it has not restarted yet");
-	if (incarnation_of(own) <= incarnation_of(before))
+	if (!own || own->node.incarnation <= before->node.incarnation)
 		return false;
 	if (lost_database(before, own, text))
 		return false;
 	snprintf(text, RESTART_TEXT_BYTES, "its Redis gateway is unhealthy");
-	return !json_is_true(part(before, CTL_FIELD_REDIS, CTL_FIELD_HEALTHY)) ||
-	       !json_is_false(part(own, CTL_FIELD_REDIS, CTL_FIELD_HEALTHY));
+	return !before->redis.is_healthy || !own->redis.is_unhealthy;
 }
 
 /*
  * Wait until the lock is held and all nodes are healthy. If `before` is not NULL, it is the node's
  * status before a restart, which must also be complete.
  */
-static int await_healthy(struct restart *r, uint64_t node, const json_t *before)
+static int await_healthy(struct restart *r, uint64_t node, const struct node_status *before)
 {
 	const char *name = members_name(r->plan, node);
 	struct waiter waiter = waiter_start(r->wait_ms, WAITER_BACKOFF);
@@ -291,7 +268,7 @@ static int await_healthy(struct restart *r, uint64_t node, const json_t *before)
 		if (rc == CTL_EXIT_CONFLICT)
 			return fail(name, "another rolling restart has taken over the lock");
 		restart_refresh(r);
-		const json_t *own = restart_own_status(r, node);
+		const struct node_status *own = restart_own_status(r, node);
 
 		if (kv_signal_caught())
 			return fail(name, "interrupted by a signal");
@@ -301,11 +278,10 @@ static int await_healthy(struct restart *r, uint64_t node, const json_t *before)
 		    (!before || r->force || recorders_are_ready(r) ||
 		     clock_now_ms() - waiter.started_ms >= r->wait_ms / 2))
 			return CTL_EXIT_OK;
-		if (members_state_is(own, CTL_STATE_FAILED) ||
-		    members_state_is(own, CTL_STATE_DISK_FAILED))
+		if (node_status_is(own, CTL_STATE_FAILED) ||
+		    node_status_is(own, CTL_STATE_DISK_FAILED))
 			return fail(name,
-				    ask_text(json_array_get(
-						     json_object_get(own, CTL_FIELD_WARNINGS), 0),
+				    ask_text(json_array_get(node_status_or_empty(own)->warnings, 0),
 					     CTL_FIELD_TEXT, text));
 		if (!waiter_pause(&waiter))
 			return fail(name, text);
@@ -327,16 +303,16 @@ static int restart_one(struct restart *r, uint64_t node)
 
 	if (!r->force && !can_spare(r, 1u << node))
 		return fail(name, "the cluster can no longer serve without it");
-	json_t *before = json_deep_copy(restart_own_status(r, node));
+	const struct node_status *before = node_status_ref(restart_own_status(r, node));
 
 	output_note("%s: restarting", name);
 	if (before && r->act)
 		rc = r->act(r, node);
-	else if (!before || restart_lock_restart(&r->lock, ask_text(before, "socket", ""), text))
+	else if (!before || restart_lock_restart(&r->lock, before->socket, text))
 		rc = fail(name, text);
 	if (!rc)
 		rc = await_healthy(r, node, before);
-	json_decref(before);
+	node_status_unref(before);
 	if (!rc)
 		output_note("%s: healthy after %.1f s", name,
 			    (double)(clock_now_ms() - began_ms) / MSEC_PER_SEC);
@@ -344,34 +320,29 @@ static int restart_one(struct restart *r, uint64_t node)
 }
 
 /* The leader and the holder of the gateway's address restart last, so each role moves once. */
-static int turn_of(const struct restart *r, const json_t *member)
+static int turn_of(const struct restart *r, const struct member_status *member)
 {
-	const json_t *first = json_array_get(json_object_get(r->plan, "addresses"), 0);
+	const struct address_status *first = r->plan->address;
 
-	if (json_is_null(json_object_get(first, "database")) &&
-	    json_equal(json_object_get(first, "holder"), json_object_get(member, "node")))
+	if (r->plan->address_count > 0 && !first->database && first->holder == member->node)
 		return 2;
-	return json_is_true(json_object_get(member, "leader"));
+	return member->is_leader;
 }
 
 int restart_all(struct restart *r)
 {
-	const json_t *member;
 	int rc = CTL_EXIT_OK;
-	size_t i;
 
 	for (int turn = 0; turn < 3; turn++) {
-		json_array_foreach(json_object_get(r->plan, CTL_FIELD_MEMBERS), i, member)
-		{
+		MEMBER_STATUS_FOREACH (member, r->plan) {
 			if (rc || turn_of(r, member) != turn ||
-			    !(r->nodes >> members_number(member) % NODES_MAX & 1))
+			    !(r->nodes >> member->node % NODES_MAX & 1))
 				continue;
-			if (members_is_wanted(
-				    members_at(ask_best(r->answers), members_number(member))))
-				rc = restart_one(r, members_number(member));
+			if (members_is_wanted(members_at(r->answers->best, member->node)))
+				rc = restart_one(r, member->node);
 			else
 				output_note("%s: skipped because it is drained or being removed",
-					    ask_text(member, "name", "?"));
+					    member->name);
 		}
 	}
 	return rc;
@@ -399,8 +370,8 @@ void restart_close(struct restart *r)
 {
 	restart_lock_release(&r->lock);
 	json_decref(r->sockets);
-	json_decref(r->answers);
-	json_decref(r->plan);
+	status_set_free(r->answers);
+	node_status_unref(r->plan);
 	if (kv_signal_caught()) /* scripts expect termination by the signal */
 		raise(kv_signal_caught());
 }

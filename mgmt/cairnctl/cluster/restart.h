@@ -4,13 +4,14 @@
 #define CAIRN_MGMT_CAIRNCTL_CLUSTER_RESTART_H
 
 #include "mgmt/cairnctl/cluster/restart_lock.h"
+#include "mgmt/status/status_set.h"
 
 #define RESTART_TEXT_BYTES 160u
 
 struct restart {
 	json_t *sockets;
-	json_t *answers; /* latest status from each socket */
-	json_t *plan;	 /* the first cluster status that any node reported, or NULL */
+	const struct status_set *answers; /* latest status from each socket */
+	const struct node_status *plan;	  /* the first status that knew the cluster, or NULL */
 	struct restart_lock lock;
 	uint64_t wait_ms;
 	bool force;
@@ -34,7 +35,7 @@ void restart_close(struct restart *r);
 void restart_refresh(struct restart *r);
 
 /* Returns the latest status from the node's own daemon, or NULL if it did not respond. */
-const json_t *restart_own_status(const struct restart *r, uint64_t node);
+const struct node_status *restart_own_status(const struct restart *r, uint64_t node);
 
 /* Returns whether every node is in service. If not, `text` gives the reason. */
 bool restart_all_healthy(const struct restart *r, char text[RESTART_TEXT_BYTES]);

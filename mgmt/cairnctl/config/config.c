@@ -98,10 +98,10 @@ static void print_settings(const struct ctl_call *call, const json_t *nodes)
 	json_decref(rows);
 }
 
-static void add_node(const struct ctl_call *call, json_t *nodes, const json_t *status,
+static void add_node(const struct ctl_call *call, json_t *nodes, const struct node_status *status,
 		     const json_t *config)
 {
-	const char *node = ask_text(json_object_get(status, CTL_FIELD_NODE), "name", "?"), *name;
+	const char *node = status->node.name, *name;
 	json_t *pending = json_object_get(config, "pending"), *change;
 
 	json_array_append_new(nodes, json_pack("{s:s, s:o, s:O?}", "name", node, "settings",
@@ -151,26 +151,24 @@ static bool collect(const struct ctl_call *call, const json_t *sockets, json_t *
 {
 	const char *only = args_option(call, "node");
 	uint32_t answered;
-	json_t *statuses = ask_all(sockets, CTL_PATH_STATUS, &answered), *status;
+	const struct status_set *statuses = ask_statuses(sockets);
 	json_t *configs = ask_all(sockets, CTL_PATH_CONFIG, &answered);
 	bool complete = true;
-	size_t i;
 
-	json_array_foreach(statuses, i, status)
-	{
+	for (size_t i = 0; i < statuses->count; i++) {
+		const struct node_status *status = statuses->node[i];
 		const json_t *config = json_array_get(configs, i);
-		const char *trouble =
-			ask_trouble(status) ? ask_trouble(status) : ask_trouble(config);
+		const char *trouble = status->trouble ? status->trouble : ask_trouble(config);
 
 		if (only && !config_rollout_is_node(status, only))
 			continue;
 		if (trouble)
-			output_note("%s: %s", ask_text(status, "socket", "?"), trouble);
+			output_note("%s: %s", status->socket, trouble);
 		else
 			add_node(call, nodes, status, config);
 		complete &= !trouble;
 	}
-	json_decref(statuses);
+	status_set_free(statuses);
 	json_decref(configs);
 	return complete;
 }

@@ -15,7 +15,6 @@
 #include "mgmt/common/problem.h"
 #include "mgmt/kv/kv_signal.h"
 #include "mgmt/os/waiter.h"
-#include "mgmt/shared/shared_config.h"
 #include "mgmt/shared/shared_settings.h"
 #include "replication/core/base.h"
 #include "replication/core/types.h"
@@ -26,7 +25,7 @@
 #define UNCHANGED "; nothing was changed"
 
 struct target {
-	json_t *status; /* when the command started; NULL if the node is not a target */
+	const struct node_status *status; /* at the start; NULL if the node is not a target */
 	const char *name, *socket;
 	json_t *plan; /* the node's response to the validation */
 	bool pending; /* it has changes that this command has not started yet */
@@ -44,15 +43,14 @@ struct rollout {
 	uint32_t changed; /* number of nodes that have adopted the settings */
 };
 
-bool config_rollout_is_node(const json_t *status, const char *name)
+bool config_rollout_is_node(const struct node_status *status, const char *name)
 {
-	const json_t *node = json_object_get(status, CTL_FIELD_NODE);
 	uint64_t id;
 
-	if (!node)
+	if (!status->node.exists)
 		return false;
-	return strcmp(ask_text(node, "name", ""), name) == 0 ||
-	       (args_u64(name, &id) && id == ask_node_id(status));
+	return strcmp(status->node.name, name) == 0 ||
+	       (args_u64(name, &id) && id == status->node.id);
 }
 
 static bool needs(const struct target *t, const char *action)
@@ -84,31 +82,27 @@ static int choose_targets(struct rollout *o)
 {
 	struct restart *r = &o->restart;
 	const char *only = args_option(o->call, "node");
-	json_t *own[NODES_MAX] = { 0 }, *status;
+	const struct node_status *own[NODES_MAX] = { 0 };
 	uint32_t count = 0;
-	size_t i;
 
-	json_array_foreach(r->answers, i, status)
-	{
-		json_t **slot = &own[ask_node_id(status) % NODES_MAX];
+	STATUS_SET_FOREACH (status, r->answers) {
+		const struct node_status **slot = &own[status->node.id % NODES_MAX];
 
-		if (ask_is_outdated(status))
-			return access_error_fail_outdated(ask_text(status, "socket", "?"),
-							  ask_trouble(status));
-		if (!json_object_get(status, CTL_FIELD_NODE) && !r->plan && !only)
-			return fail_unreachable(ask_text(status, "socket", "?"));
-		if (!json_object_get(status, CTL_FIELD_NODE))
+		if (ask_is_outdated(status->json))
+			return access_error_fail_outdated(status->socket, status->trouble);
+		if (!status->node.exists && !r->plan && !only)
+			return fail_unreachable(status->socket);
+		if (!status->node.exists)
 			continue;
 		if (*slot)
 			return output_fail(CTL_EXIT_USAGE, ERROR_NODE_AMBIGUOUS,
 					   "list each machine of one cluster once with --hosts",
 					   "%s and %s have the same node ID" UNCHANGED,
-					   ask_text(*slot, "socket", "?"),
-					   ask_text(status, "socket", "?"));
+					   (*slot)->socket, status->socket);
 		*slot = status;
 	}
 	for (uint64_t n = 0; n < NODES_MAX; n++) {
-		const json_t *member = members_at(r->plan, n);
+		const struct member_status *member = members_at(r->plan, n);
 
 		if (r->plan && own[n] != restart_own_status(r, n))
 			own[n] = NULL; /* it belongs to another cluster */
@@ -117,13 +111,13 @@ static int choose_targets(struct rollout *o)
 		if (!only && member && !own[n])
 			o->absent |= 1u << n;
 		if (own[n])
-			json_array_append(r->lock.sockets, json_object_get(own[n], "socket"));
+			json_array_append_new(r->lock.sockets, json_string(own[n]->socket));
 		if (!own[n] || (only ? !config_rollout_is_node(own[n], only) : r->plan && !member))
 			continue;
 		o->node[n] = (struct target) {
-			.status = json_incref(own[n]),
-			.name = ask_text(json_object_get(own[n], CTL_FIELD_NODE), "name", "?"),
-			.socket = ask_text(own[n], "socket", ""),
+			.status = node_status_ref(own[n]),
+			.name = own[n]->node.name,
+			.socket = own[n]->socket,
 		};
 		count++;
 	}
@@ -135,13 +129,11 @@ static int choose_targets(struct rollout *o)
 }
 
 /* Changes the shared configuration through the node that supplied the plan. */
-static int share(const json_t *plan, json_t *request)
+static int share(const struct node_status *plan, json_t *request)
 {
-	struct hosts_step call = { .host = hosts_name(ask_text(plan, "socket", "")),
-				   .request = request };
+	struct hosts_step call = { .host = hosts_name(plan->socket), .request = request };
 
-	json_object_set(request, "cluster",
-			json_object_get(json_object_get(plan, CTL_FIELD_CLUSTER), "id"));
+	json_object_set_new(request, "cluster", json_string(plan->cluster.id));
 	return hosts_step(&call, 1, "share");
 }
 
@@ -149,11 +141,10 @@ static int share(const json_t *plan, json_t *request)
 static int check_absent(const struct rollout *o)
 {
 	must(o->absent != 0);
-	const json_t *plan = o->restart.plan;
+	const struct node_status *plan = o->restart.plan;
 	const char *node = members_name(plan, (uint64_t)__builtin_ctz(o->absent)), *name;
-	bool is_minority = 2 * (size_t)__builtin_popcount(o->absent) <
-			   json_array_size(json_object_get(plan, CTL_FIELD_MEMBERS));
-	bool can_share = json_object_get(plan, SHARED_FIELD) && args_option(o->call, "hosts");
+	bool is_minority = 2 * (size_t)__builtin_popcount(o->absent) < plan->member_count;
+	bool can_share = plan->shared.exists && args_option(o->call, "hosts");
 	bool can_be_queued = o->tls || (is_minority && json_object_size(o->settings) > 0);
 	json_t *value;
 
@@ -343,15 +334,11 @@ static bool must_differ(const char *name)
 static bool is_in_effect_elsewhere(const struct rollout *o, const struct target *t,
 				   const char *name)
 {
-	const json_t *status;
-	size_t i;
-
-	json_array_foreach(o->restart.answers, i, status)
-	{
-		const struct target other = { .socket = ask_text(status, "socket", "") };
+	STATUS_SET_FOREACH (status, o->restart.answers) {
+		const struct target other = { .socket = status->socket };
 		char error[HTTP_CLIENT_ERROR_BYTES];
 
-		if (o->as_root || status != restart_own_status(&o->restart, ask_node_id(status)) ||
+		if (o->as_root || status != restart_own_status(&o->restart, status->node.id) ||
 		    status == t->status)
 			continue;
 		json_t *plan = post(o, &other, NULL, error);
@@ -371,7 +358,7 @@ static int check_scope(const struct rollout *o, const struct target *t)
 	const char *name;
 	json_t *change;
 
-	if (json_array_size(json_object_get(o->restart.plan, CTL_FIELD_MEMBERS)) < 2 &&
+	if (node_status_or_empty(o->restart.plan)->member_count < 2 &&
 	    json_array_size(o->restart.sockets) < 2)
 		return CTL_EXIT_OK;
 	json_object_foreach(json_object_get(t->plan, "changes"), name, change)
@@ -570,11 +557,11 @@ static int restart_with_settings(struct restart *r, uint64_t node)
 	return change_one(o, &o->node[node]);
 }
 
-static bool is_restarting(const json_t *status)
+static bool is_restarting(const struct node_status *status)
 {
-	return members_state_is(status, CTL_STATE_STOPPING) ||
-	       members_state_is(status, CTL_STATE_STARTING) ||
-	       members_state_is(status, CTL_STATE_RECOVERING);
+	return node_status_is(status, CTL_STATE_STOPPING) ||
+	       node_status_is(status, CTL_STATE_STARTING) ||
+	       node_status_is(status, CTL_STATE_RECOVERING);
 }
 
 /* Waits until a node that was down has read its log, so that a repeated failure is reported. */
@@ -584,19 +571,18 @@ static int await_start(struct rollout *o, const struct target *t)
 	int rc = CTL_EXIT_OK;
 
 	while (!rc) {
-		const json_t *status = NULL, *answer;
-		size_t i;
+		const struct node_status *status = NULL;
 
 		restart_refresh(&o->restart);
-		json_array_foreach(o->restart.answers, i, answer)
-		{
-			if (strcmp(ask_text(answer, "socket", ""), t->socket) == 0)
+		STATUS_SET_FOREACH (answer, o->restart.answers) {
+			if (strcmp(answer->socket, t->socket) == 0)
 				status = answer;
 		}
-		const char *state = ask_text(status, CTL_FIELD_STATE, ASK_UNREACHABLE);
+		const char *state =
+			node_status_text_or(node_status_or_empty(status)->state, ASK_UNREACHABLE);
 		bool starting = strcmp(state, ASK_UNREACHABLE) == 0 || is_restarting(status);
 
-		if (members_state_is(status, CTL_STATE_FAILED) ||
+		if (node_status_is(status, CTL_STATE_FAILED) ||
 		    (starting && !waiter_pause(&waiter)))
 			return output_fail(CTL_EXIT_FAILED, ERROR_ROLLOUT_STOPPED,
 					   "run cairnctl status to see the cause",
@@ -656,16 +642,13 @@ static int await_health(struct rollout *o, uint64_t ms)
 /* Returns the nodes that need a restart and are running, but do not serve. */
 static uint32_t find_unhealthy(const struct rollout *o)
 {
-	const json_t *status;
 	uint32_t nodes = 0;
-	size_t i;
 
-	json_array_foreach(o->restart.answers, i, status)
-	{
-		if (json_is_false(json_object_get(status, CTL_FIELD_HEALTHY)) &&
-		    !members_state_is(status, CTL_NODE_DRAINED) &&
-		    !members_state_is(status, CTL_NODE_LEARNER))
-			nodes |= 1u << ask_node_id(status) % NODES_MAX;
+	STATUS_SET_FOREACH (status, o->restart.answers) {
+		if (status->node.exists && !status->is_healthy &&
+		    !node_status_is(status, CTL_NODE_DRAINED) &&
+		    !node_status_is(status, CTL_NODE_LEARNER))
+			nodes |= 1u << status->node.id % NODES_MAX;
 	}
 	return nodes & to_restart(o);
 }
@@ -684,7 +667,7 @@ static int prepare_restarts(struct rollout *o)
 			continue;
 		down |= 1u << n;
 		/* A node that was stopped stays stopped, so there is nothing to wait for. */
-		if (!members_state_is(t->status, CTL_STATE_STOPPED))
+		if (!node_status_is(t->status, CTL_STATE_STOPPED))
 			starting = true;
 	}
 	int rc = change_together(o, down);
@@ -780,7 +763,7 @@ static int roll_out(const struct ctl_call *call, json_t *settings, json_t *tls,
 		rc = as_root->after(as_root->context, rc);
 	hosts_guard_steps(NULL, NULL);
 	for (uint32_t n = 0; n < NODES_MAX; n++) {
-		json_decref(o.node[n].status);
+		node_status_unref(o.node[n].status);
 		json_decref(o.node[n].plan);
 	}
 	restart_close(&o.restart);

@@ -8,6 +8,7 @@
 #define CAIRN_MGMT_CAIRNCTL_CONFIG_CONFIG_ROLLOUT_H
 
 #include "mgmt/cli/args.h"
+#include "mgmt/status/node_status.h"
 
 /*
  * `settings` maps names to strings, or to null for the default. If a minority is unreachable, the
@@ -37,6 +38,6 @@ int config_rollout_as_root(const struct ctl_call *call, json_t *settings,
 			   const struct config_rollout_hooks *hooks);
 
 /* Returns whether the status response is from the node with this name or ID. */
-bool config_rollout_is_node(const json_t *status, const char *name);
+bool config_rollout_is_node(const struct node_status *status, const char *name);
 
 #endif

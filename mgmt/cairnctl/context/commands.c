@@ -105,8 +105,9 @@ static int finish(json_t *context, const char *credential)
 
 static int add_host(const char *name, const char *host, json_t **context)
 {
-	const json_t *status = context_query(host);
-	const char *cluster = context_cluster_of(status), *reason = ask_text(status, "reason", "");
+	const struct node_status *status = context_query(host);
+	const char *cluster = status->cluster.id;
+	const char *reason = status->unreachable_reason ? status->unreachable_reason : "";
 
 	if (access_error_cure(reason))
 		return output_fail(CTL_EXIT_UNREACHABLE, ERROR_CONTEXT_UNREACHABLE,
@@ -115,8 +116,8 @@ static int add_host(const char *name, const char *host, json_t **context)
 		return output_fail(CTL_EXIT_UNREACHABLE, ERROR_CONTEXT_UNREACHABLE,
 				   pool_text("omit it, or check cairnctl --host %s status", host),
 				   "%s has no running node: %s; nothing was saved", host,
-				   ask_trouble(status) ? ask_trouble(status)
-						       : ask_text(status, CTL_FIELD_STATE, "?"));
+				   status->trouble ? status->trouble
+						   : node_status_text_or(status->state, "?"));
 	if (!*context)
 		*context = context_new(name, cluster);
 	if (strcmp(cluster, ask_text(*context, "cluster", "")) != 0)

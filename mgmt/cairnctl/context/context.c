@@ -270,9 +270,18 @@ int context_save_credential(const json_t *context, const char *text)
 
 const json_t *context_node(const json_t *context, const char *text)
 {
-	return members_find(
-		pool_keep(json_pack("{s:O}", CTL_FIELD_MEMBERS, json_object_get(context, "nodes"))),
-		text);
+	const json_t *entry;
+	uint64_t id = NODES_MAX;
+	size_t i;
+
+	args_u64(text, &id);
+	json_array_foreach(json_object_get(context, "nodes"), i, entry)
+	{
+		if (strcmp(ask_text(entry, "name", ""), text) == 0 ||
+		    ask_number(entry, "node") == id)
+			return entry;
+	}
+	return NULL;
 }
 
 const char *context_hosts(const json_t *context)
@@ -286,72 +295,62 @@ const char *context_hosts(const json_t *context)
 	return list;
 }
 
-json_t *context_query(const char *host)
+const struct node_status *context_query(const char *host)
 {
 	char error[ACCESS_ERROR_BYTES] = "";
 	json_t *status;
 	long code;
 
-	if (hosts_get(host, CTL_PATH_STATUS, ANSWER_MS, &code, &status, error) == 0)
-		return pool_keep(status);
-	return pool_keep(json_pack("{s:o}", "reason", json_string_nocheck(error)));
+	if (hosts_get(host, CTL_PATH_STATUS, ANSWER_MS, &code, &status, error) != 0)
+		status = json_pack("{s:o}", "reason", json_string_nocheck(error));
+	return pool_status(pool_keep(status));
 }
 
-const char *context_cluster_of(const json_t *status)
+bool context_is_foreign(const json_t *context, const struct node_status *status)
 {
-	return ask_text(json_object_get(status, CTL_FIELD_CLUSTER), "id", "");
-}
-
-bool context_is_foreign(const json_t *context, const json_t *status)
-{
-	const char *cluster = context_cluster_of(status);
+	const char *cluster = status->cluster.id;
 
 	return context && cluster[0] && strcmp(cluster, ask_text(context, "cluster", "")) != 0;
 }
 
 /* An endpoint's position is its node's ID. */
-static const char *endpoints_of(const json_t *status)
+static const char *endpoints_of(const struct node_status *status)
 {
-	uint64_t port = ask_number(json_object_get(status, CTL_FIELD_NODE), "port"), position = 0;
+	uint64_t port = status->node.port, position = 0;
 	const char *list = "";
 
 	for (uint64_t node = 0; node < NODES_MAX; node++) {
-		const json_t *member = members_at(status, node);
+		const struct member_status *member = members_at(status, node);
 
-		if (!member || strcmp(ask_text(member, "role", ""), "witness") == 0)
+		if (!member || member->is_witness)
 			continue;
 		for (; position < node; position++)
 			list = pool_text("%s,", list);
-		list = pool_text("%s%s:%" PRIu64, list, ask_text(member, "address", ""), port);
+		list = pool_text("%s%s:%" PRIu64, list, member->address, port);
 	}
 	return list;
 }
 
-static bool is_current(const json_t *context, const json_t *status)
+static bool is_current(const json_t *context, const struct node_status *status)
 {
-	const json_t *cluster = json_object_get(status, CTL_FIELD_CLUSTER);
-
-	return json_is_true(json_object_get(cluster, "quorum")) &&
-	       ask_number(cluster, "revision") >= ask_number(context, "revision");
+	return status->cluster.has_quorum &&
+	       status->cluster.revision >= ask_number(context, "revision");
 }
 
 /*
  * Returns false if the entry's node has left. A member with another name is either a new node that
  * has reused the ID or, if the entry's host has its address, the same node after a rename.
  */
-static bool follow_member(const json_t *context, json_t *entry, const json_t *status)
+static bool follow_member(const json_t *context, json_t *entry, const struct node_status *status)
 {
-	const json_t *member = members_at(status, members_number(entry));
-	json_t *name = json_object_get(member, "name");
+	const struct member_status *member = members_at(status, ask_number(entry, "node"));
 
-	if (!member || json_equal(json_object_get(entry, "name"), name))
+	if (!member || strcmp(ask_text(entry, "name", ""), member->name) == 0)
 		return member != NULL;
-	const json_t *own = context_query(ask_text(entry, "host", ""));
+	const struct node_status *own = context_query(ask_text(entry, "host", ""));
 
-	json_object_set(entry, "name", name);
-	return !context_is_foreign(context, own) &&
-	       json_equal(json_object_get(json_object_get(own, CTL_FIELD_NODE), "address"),
-			  json_object_get(member, "address"));
+	json_object_set_new(entry, "name", json_string(member->name));
+	return !context_is_foreign(context, own) && strcmp(own->node.address, member->address) == 0;
 }
 
 void context_add(json_t *context, uint64_t node, const char *name, const char *host)
@@ -361,17 +360,17 @@ void context_add(json_t *context, uint64_t node, const char *name, const char *h
 		json_pack("{s:i, s:s, s:s}", "node", (int)node, "name", name, "host", host));
 }
 
-void context_learn(json_t *context, const char *host, const json_t *status)
+void context_learn(json_t *context, const char *host, const struct node_status *status)
 {
-	const json_t *own = json_object_get(status, CTL_FIELD_NODE);
-	uint64_t node = ask_number(own, "id"), revision;
-	const char *name = ask_text(members_at(status, node), "name", ask_text(own, "name", "?"));
+	uint64_t node = status->node.id;
+	const struct member_status *member = members_at(status, node);
+	const char *name = member ? member->name : node_status_text_or(status->node.name, "?");
 	json_t *nodes = json_object_get(context, "nodes");
 	bool current = is_current(context, status);
 
 	for (size_t i = json_array_size(nodes); i-- > 0;) {
 		json_t *entry = json_array_get(nodes, i);
-		bool is_replaced = members_number(entry) == node ||
+		bool is_replaced = ask_number(entry, "node") == node ||
 				   strcmp(ask_text(entry, "host", ""), host) == 0;
 
 		if (is_replaced || (current && !follow_member(context, entry, status)))
@@ -382,12 +381,12 @@ void context_learn(json_t *context, const char *host, const json_t *status)
 		shared_hosts_learn(context, host, status);
 	if (!current && ask_text(context, "endpoints", "")[0])
 		return;
-	revision = ask_number(json_object_get(status, CTL_FIELD_CLUSTER), "revision");
-	json_object_set_new(context, "revision", json_integer((json_int_t)revision));
+	json_object_set_new(context, "revision",
+			    json_integer((json_int_t)status->cluster.revision));
 	json_object_set_new(context, "endpoints", json_string(endpoints_of(status)));
 }
 
-int context_update(json_t *context, const char *host, const json_t *status)
+int context_update(json_t *context, const char *host, const struct node_status *status)
 {
 	int lock = open(path_of(".", ""), O_RDONLY | O_CLOEXEC), rc = CTL_EXIT_OK;
 

@@ -22,6 +22,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "mgmt/status/node_status.h"
+
 #define CONTEXT_SCHEMA "cairn.context/1"
 
 /* Returns the names of all contexts in order, and that of the current one or NULL. */
@@ -70,21 +72,18 @@ const json_t *context_node(const json_t *context, const char *text);
 /* Returns the hosts as a list for --hosts. */
 const char *context_hosts(const json_t *context);
 
-/* Returns the status of the host's node, or an object with the "reason" why there is none. */
-json_t *context_query(const char *host);
-
-/* Returns the cluster ID in a status, or "" if the node does not report it. */
-const char *context_cluster_of(const json_t *status);
+/* Returns the status of the host's node from the pool. Its `trouble` tells why there is none. */
+const struct node_status *context_query(const char *host);
 
 /* Returns true if the status is that of another cluster. The context may be NULL. */
-bool context_is_foreign(const json_t *context, const json_t *status);
+bool context_is_foreign(const json_t *context, const struct node_status *status);
 
 /*
  * Records that `host` has returned this status, and follows its member list unless that may be out
  * of date. context_update does this to the saved context too, without losing concurrent updates.
  */
-void context_learn(json_t *context, const char *host, const json_t *status);
-int context_update(json_t *context, const char *host, const json_t *status);
+void context_learn(json_t *context, const char *host, const struct node_status *status);
+int context_update(json_t *context, const char *host, const struct node_status *status);
 
 /* Sets "direct" by sending a request to the endpoints, and prints a note if it fails. */
 void context_try_endpoints(json_t *context);

@@ -17,7 +17,6 @@
 #include "mgmt/cli/hosts.h"
 #include "mgmt/cli/members.h"
 #include "mgmt/cli/pool.h"
-#include "mgmt/common/backup_schedule.h"
 #include "mgmt/common/error_id.h"
 #include "mgmt/kv/kv_endpoints.h"
 #include "mgmt/kv/kv_event.h"
@@ -26,51 +25,45 @@
 /* ---- choosing a host ------------------------------------------------------------------------- */
 
 /* Only the owner of a hosted database has the figures for its clients and its log. */
-static bool knows_less_than_owner(const struct ctl_call *call, const json_t *status)
+static bool knows_less_than_owner(const struct ctl_call *call, const struct node_status *status)
 {
 	const json_t *database;
 	size_t i;
 
 	if (!args_has_trait(call, CTL_ON_OWNER))
 		return false;
-	json_array_foreach(json_object_get(status, CTL_FIELD_HOSTED), i, database)
+	json_array_foreach(status->hosted, i, database)
 	{
 		const json_t *owner = json_object_get(database, "owner");
 
 		if (strcmp(ask_text(database, "name", ""), call->argument[0]) == 0)
 			return json_is_integer(owner) &&
-			       (uint64_t)json_integer_value(owner) != ask_node_id(status);
+			       (uint64_t)json_integer_value(owner) != status->node.id;
 	}
 	return false;
 }
 
 /* A command that removes or drains a node should not depend on that node. */
-static bool is_good_choice(const struct ctl_call *call, const json_t *status)
+static bool is_good_choice(const struct ctl_call *call, const struct node_status *status)
 {
-	const json_t *own = members_at(status, ask_node_id(status));
+	const struct member_status *own = members_at(status, status->node.id);
 
-	if (!json_is_true(json_object_get(status, CTL_FIELD_HEALTHY)) ||
-	    !members_state_is(own, CTL_STATE_SERVING))
+	if (!status->is_healthy || !members_state_is(own, CTL_STATE_SERVING))
 		return false;
 	bool names_member = args_has_trait(call, CTL_MEMBERSHIP) && call->argument_count > 0;
 
 	return !names_member || members_find(status, call->argument[0]) != own;
 }
 
-static void note_unknown_members(const json_t *context, const json_t *status)
+static void note_unknown_members(const json_t *context, const struct node_status *status)
 {
-	const json_t *member;
-	size_t i;
-
-	json_array_foreach(json_object_get(status, CTL_FIELD_MEMBERS), i, member)
-	{
-		if (!context_node(context, ask_text(member, "name", "")))
+	MEMBER_STATUS_FOREACH (member, status) {
+		if (!context_node(context, member->name))
 			output_note(
 				"warning: the context has no host for %s (%s); add it with: "
 				"cairnctl "
 				"context set %s HOST",
-				ask_text(member, "name", "?"), ask_text(member, "address", "?"),
-				ask_text(context, "name", ""));
+				member->name, member->address, ask_text(context, "name", ""));
 	}
 }
 
@@ -88,11 +81,11 @@ static struct choice choose(const struct ctl_call *call, json_t *context, const 
 	nodes = pool_keep(json_deep_copy(nodes));
 	for (size_t i = 0; i < json_array_size(nodes); i++) {
 		const char *host = ask_text(json_array_get(nodes, i), "host", "");
-		const json_t *status = context_query(host);
-		const char *reason = ask_trouble(status);
+		const struct node_status *status = context_query(host);
+		const char *reason = status->trouble;
 
 		if (context_is_foreign(context, status)) {
-			reason = pool_text("it belongs to cluster %s", context_cluster_of(status));
+			reason = pool_text("it belongs to cluster %s", status->cluster.id);
 			choice.has_foreign = true;
 		}
 		if (reason) {
@@ -106,8 +99,7 @@ static struct choice choose(const struct ctl_call *call, json_t *context, const 
 			break;
 		} else if (!choice.host) {
 			choice.host = host;
-			if (json_is_true(json_object_get(
-				    status, CTL_FIELD_HEALTHY))) /* such as a witness */
+			if (status->is_healthy) /* such as a witness */
 				(void)context_update(context, host, status);
 		}
 	}
@@ -170,22 +162,19 @@ static int run_on_named(struct ctl_call *call, json_t *context)
 /* The machine of a dead member may have joined another cluster, which must not be changed. */
 static const char *own_hosts(const json_t *context)
 {
-	json_t *sockets = NULL, *status;
+	json_t *sockets = NULL;
 	const char *list = "";
-	uint32_t answered;
-	size_t i;
 
 	if (hosts_sockets(context_hosts(context), &sockets) != CTL_EXIT_OK)
 		return list;
-	json_t *statuses = pool_keep(ask_all(pool_keep(sockets), CTL_PATH_STATUS, &answered));
+	const struct status_set *statuses = pool_keep_statuses(ask_statuses(pool_keep(sockets)));
 
-	json_array_foreach(statuses, i, status)
-	{
-		const char *host = hosts_name(ask_text(status, "socket", ""));
+	STATUS_SET_FOREACH (status, statuses) {
+		const char *host = hosts_name(status->socket);
 
 		if (context_is_foreign(context, status))
 			output_note("warning: %s is skipped, because it belongs to cluster %s",
-				    host, context_cluster_of(status));
+				    host, status->cluster.id);
 		else
 			list = pool_text("%s%s%s", list, list[0] ? "," : "", host);
 	}
@@ -245,7 +234,6 @@ static uint64_t query_time(const struct ctl_call *call, const json_t *context)
 {
 	json_t *sockets = NULL;
 	uint64_t now_ms = 0;
-	uint32_t answered;
 
 	if (!backup_argument_is_relative(call) || args_option(call, "from-backup") ||
 	    args_option(call, "for-backup"))
@@ -257,12 +245,10 @@ static uint64_t query_time(const struct ctl_call *call, const json_t *context)
 	else if (hosts_sockets(hosts, &sockets) != CTL_EXIT_OK)
 		return 0;
 	uint64_t start_ms = clock_now_ms();
-	const json_t *answers = pool_keep(ask_all(pool_keep(sockets), CTL_PATH_STATUS, &answered));
+	const struct status_set *answers = pool_keep_statuses(ask_statuses(pool_keep(sockets)));
 
-	for (size_t i = 0; i < json_array_size(answers) && now_ms == 0; i++)
-		now_ms = ask_number(
-			json_object_get(json_array_get(answers, i), BACKUP_SCHEDULE_FIELD),
-			"now_ms");
+	for (size_t i = 0; i < answers->count && now_ms == 0; i++)
+		now_ms = ask_number(answers->node[i]->backups, "now_ms");
 	/* The result must not be later than the moment at which the user gave the command. */
 	return now_ms != 0 ? now_ms - (clock_now_ms() - start_ms) : 0;
 }

@@ -20,11 +20,6 @@ static const char *host_at(const json_t *hosts, uint64_t node)
 	return shared_config_is_host(host) ? host : NULL;
 }
 
-static json_t *recorded_hosts(const json_t *status)
-{
-	return json_object_get(json_object_get(status, SHARED_FIELD), "hosts");
-}
-
 static json_t *entry_at(const json_t *context, uint64_t node)
 {
 	json_t *entry;
@@ -32,7 +27,7 @@ static json_t *entry_at(const json_t *context, uint64_t node)
 
 	json_array_foreach(json_object_get(context, "nodes"), i, entry)
 	{
-		if (members_number(entry) == node)
+		if (ask_number(entry, "node") == node)
 			return entry;
 	}
 	return NULL;
@@ -49,14 +44,13 @@ static const char *with_user(const char *recorded, const char *own)
 	return pool_text("%.*s%s", (int)(machine_of(own) - own), own, machine_of(recorded));
 }
 
-void shared_hosts_learn(json_t *context, const char *host, const json_t *status)
+void shared_hosts_learn(json_t *context, const char *host, const struct node_status *status)
 {
 	const json_t *before = json_object_get(context, "recorded");
 	json_t *after = pool_keep(json_array());
 
 	for (uint64_t node = 0; node < NODES_MAX; node++) {
-		const char *old = host_at(before, node),
-			   *new = host_at(recorded_hosts(status), node);
+		const char *old = host_at(before, node), *new = host_at(status->shared.hosts, node);
 		json_t *entry = entry_at(context, node);
 		const char *own = ask_text(entry, "host", host);
 
@@ -72,12 +66,12 @@ void shared_hosts_learn(json_t *context, const char *host, const json_t *status)
 			 strcmp(own, host) != 0)
 			json_object_set_new(entry, "host", json_string(with_user(new, own)));
 	}
-	if (recorded_hosts(status))
+	if (status->shared.hosts)
 		json_object_set(context, "recorded", after);
 }
 
-bool shared_hosts_record(const char *host, const json_t *status, const char *const names[NODES_MAX],
-			 bool replace)
+bool shared_hosts_record(const char *host, const struct node_status *status,
+			 const char *const names[NODES_MAX], bool replace)
 {
 	json_t *hosts = json_array();
 	struct process c = { 0 };
@@ -86,20 +80,19 @@ bool shared_hosts_record(const char *host, const json_t *status, const char *con
 		json_array_append_new(hosts, shared_config_is_host(names[node])
 						     ? json_string(names[node])
 						     : json_null());
-	c.input = pool_dump(
-		pool_keep(json_pack("{s:s, s:o, s:b}", "cluster", context_cluster_of(status),
-				    "hosts", hosts, "replace", replace)));
+	c.input = pool_dump(pool_keep(json_pack("{s:s, s:o, s:b}", "cluster", status->cluster.id,
+						"hosts", hosts, "replace", replace)));
 	return hosts_run(host, (const char *[]) { "provision", "share", NULL }, &c) == 0 &&
 	       json_object_get(pool_json(&c), "revision");
 }
 
-void shared_hosts_offer(json_t *context, const char *host, const json_t *status)
+void shared_hosts_offer(json_t *context, const char *host, const struct node_status *status)
 {
 	const char *names[NODES_MAX] = { 0 };
 	const char *offer = "";
 
-	for (uint64_t node = 0; node < NODES_MAX && recorded_hosts(status); node++) {
-		if (host_at(recorded_hosts(status), node) || !entry_at(context, node))
+	for (uint64_t node = 0; node < NODES_MAX && status->shared.hosts; node++) {
+		if (host_at(status->shared.hosts, node) || !entry_at(context, node))
 			continue;
 		names[node] = ask_text(entry_at(context, node), "host", "");
 		offer = pool_text("%s%s ", offer, names[node]);

@@ -8,19 +8,20 @@
 
 #include <jansson.h>
 
+#include "mgmt/status/node_status.h"
 #include "replication/core/types.h"
 
 /*
  * Adds the hosts that the context lacks, and follows those that the cluster has changed. Otherwise,
  * the user's own names for the hosts remain.
  */
-void shared_hosts_learn(json_t *context, const char *host, const json_t *status);
+void shared_hosts_learn(json_t *context, const char *host, const struct node_status *status);
 
 /* Supplies the hosts that the cluster lacks. After a failure, it tries once an hour. */
-void shared_hosts_offer(json_t *context, const char *host, const json_t *status);
+void shared_hosts_offer(json_t *context, const char *host, const struct node_status *status);
 
 /* Stores `names`, which has a host or NULL for each node ID. Prints nothing. */
-bool shared_hosts_record(const char *host, const json_t *status, const char *const names[NODES_MAX],
-			 bool replace);
+bool shared_hosts_record(const char *host, const struct node_status *status,
+			 const char *const names[NODES_MAX], bool replace);
 
 #endif

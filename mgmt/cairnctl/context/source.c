@@ -124,10 +124,9 @@ static uint64_t query_endpoints(const char *endpoints)
 
 static uint64_t query_daemons(const json_t *sockets)
 {
-	uint32_t answered;
+	const struct node_status *best = pool_keep_statuses(ask_statuses(sockets))->best;
 
-	return parse_id(context_cluster_of(
-		ask_best(pool_keep(ask_all(sockets, CTL_PATH_STATUS, &answered)))));
+	return parse_id(node_status_or_empty(best)->cluster.id);
 }
 
 static bool identify(struct source *s)
@@ -138,7 +137,7 @@ static bool identify(struct source *s)
 	if (s->kind == SOURCE_ENDPOINTS)
 		s->cluster = query_endpoints(s->value);
 	else if (s->kind == SOURCE_HOST)
-		s->cluster = parse_id(context_cluster_of(context_query(s->value)));
+		s->cluster = parse_id(context_query(s->value)->cluster.id);
 	else if (s->kind == SOURCE_SOCKET)
 		s->cluster = query_daemons(pool_keep(json_pack("[s]", s->value)));
 	else if (s->kind == SOURCE_NODE)

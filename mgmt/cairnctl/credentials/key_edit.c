@@ -43,16 +43,9 @@ static int find_sockets(const struct ctl_call *call, json_t **ret_sockets)
 	return CTL_EXIT_OK;
 }
 
-const json_t *key_edit_revision(const json_t *status)
+const struct status_set *key_edit_ask(const struct key_edit *e)
 {
-	return json_object_get(json_object_get(status, CTL_FIELD_AUTH), "revision");
-}
-
-json_t *key_edit_ask(const struct key_edit *e)
-{
-	uint32_t answered;
-
-	return ask_all(e->sockets, CTL_PATH_STATUS, &answered);
+	return ask_statuses(e->sockets);
 }
 
 static bool file_is(const json_t *revision, const char *state)
@@ -66,8 +59,8 @@ static void inspect_file(struct key_edit *e)
 	struct waiter waiter = waiter_start(ADOPT_MS, WAITER_BACKOFF);
 
 	for (bool waiting = true; waiting;) {
-		json_t *answers = key_edit_ask(e);
-		const json_t *revision = key_edit_revision(json_array_get(answers, 0));
+		const struct status_set *answers = key_edit_ask(e);
+		const json_t *revision = node_status_or_empty(answers->node[0])->auth.revision;
 
 		e->mixed = !revision || json_array_size(json_object_get(revision, "manual")) != 0;
 		e->file_is_stale = file_is(revision, "diverged") || file_is(revision, "read_only");
@@ -75,7 +68,7 @@ static void inspect_file(struct key_edit *e)
 			output_note("warning: %s has a change that no majority has confirmed yet",
 				    e->path);
 		waiting = file_is(revision, "outdated") && waiter_pause(&waiter);
-		json_decref(answers);
+		status_set_free(answers);
 	}
 }
 
@@ -94,23 +87,20 @@ static void read_paths(struct key_edit *e)
 /* Takes the paths from the first node that has a key file. */
 static int ask_path(struct key_edit *e)
 {
-	json_t *sockets, *answers, *answer;
-	uint32_t answered;
-	size_t i;
+	json_t *sockets;
 	int rc = find_sockets(e->call, &sockets);
 
 	if (rc)
 		return rc;
-	answers = ask_all(sockets, CTL_PATH_STATUS, &answered);
-	json_array_foreach(answers, i, answer)
-	{
-		const json_t *auth = json_object_get(answer, CTL_FIELD_AUTH);
-		const char *path = ask_text(auth, "key_file", "");
+	const struct status_set *answers = ask_statuses(sockets);
+
+	for (size_t i = 0; i < answers->count; i++) {
+		const char *path = answers->node[i]->auth.key_file;
 
 		if (!e->path[0]) {
 			snprintf(e->path, sizeof(e->path), "%s", path);
 			snprintf(e->state_path, sizeof(e->state_path), "%s",
-				 ask_text(auth, "state_file", ""));
+				 answers->node[i]->auth.state_file);
 		}
 		if (path[0] && strcmp(path, e->path) == 0)
 			json_array_append(e->sockets, json_array_get(sockets, i));
@@ -125,12 +115,12 @@ static int ask_path(struct key_edit *e)
 			"this machine has neither a node nor " KEY_FILE_DEFAULT);
 	else if (json_array_size(sockets) == 0)
 		read_paths(e);
-	else if (answered == 0)
+	else if (answers->answered == 0)
 		rc = output_fail(CTL_EXIT_UNREACHABLE, ERROR_KEY_FILE_NOT_FOUND,
 				 "start the node, or name the key file with --file",
 				 "cannot find the key file because cairnd cannot be queried: %s",
-				 ask_trouble(json_array_get(answers, 0)));
-	json_decref(answers);
+				 answers->node[0]->trouble);
+	status_set_free(answers);
 	json_decref(sockets);
 	return rc;
 }
@@ -265,17 +255,17 @@ static int fail_unconfirmed(const char *text)
  */
 static bool ask_progress(const struct key_edit *e, bool *ret_idle)
 {
-	json_t *answers = key_edit_ask(e);
+	const struct status_set *answers = key_edit_ask(e);
 	bool running = false, idle = false;
 
-	for (size_t i = 0; i < json_array_size(answers); i++) {
-		const json_t *revision = key_edit_revision(json_array_get(answers, i));
+	for (size_t i = 0; i < answers->count; i++) {
+		const json_t *revision = answers->node[i]->auth.revision;
 
 		running |= revision != NULL;
 		idle |= !file_is(revision, "pending") &&
 			json_is_true(json_object_get(revision, "settled"));
 	}
-	json_decref(answers);
+	status_set_free(answers);
 	*ret_idle = idle || !running;
 	return running;
 }
@@ -304,17 +294,18 @@ int key_edit_begin(const struct ctl_call *call, struct key_edit **ret_edit)
 }
 
 /* A node's own report takes precedence over that of a peer. */
-static void collect_states(const struct key_edit *e, const json_t *answer, const char **state)
+static void collect_states(const struct key_edit *e, const struct node_status *answer,
+			   const char **state)
 {
-	const json_t *auth = json_object_get(answer, CTL_FIELD_AUTH), *peer;
-	uint64_t self = ask_node_id(answer) % NODES_MAX;
-	bool adopted = strtoull(ask_text(auth, "fingerprint", ""), NULL, 16) == e->keys.fingerprint;
+	const json_t *peer;
+	uint64_t self = answer->node.id % NODES_MAX;
+	bool adopted = answer->auth.fingerprint == e->keys.fingerprint;
 	size_t i;
 
-	if (!auth)
+	if (!answer->auth.json)
 		return;
 	state[self] = adopted ? SAME_FILE : NOT_ADOPTED;
-	json_array_foreach(json_object_get(auth, "peers"), i, peer)
+	json_array_foreach(answer->auth.peers, i, peer)
 	{
 		uint64_t node = ask_number(peer, "node") % NODES_MAX;
 		bool ahead = e->incoming != 0 &&
@@ -328,15 +319,16 @@ static void collect_states(const struct key_edit *e, const json_t *answer, const
 json_t *key_edit_nodes(const struct key_edit *e)
 {
 	const char *state[NODES_MAX] = { 0 };
-	json_t *answers = key_edit_ask(e), *rows = json_array();
+	const struct status_set *answers = key_edit_ask(e);
+	json_t *rows = json_array();
 
-	for (size_t i = 0; i < json_array_size(answers); i++)
-		collect_states(e, json_array_get(answers, i), state);
+	for (size_t i = 0; i < answers->count; i++)
+		collect_states(e, answers->node[i], state);
 	for (uint32_t n = 0; n < NODES_MAX; n++)
 		if (state[n])
 			json_array_append_new(
 				rows, json_pack("{s:i, s:s}", "node", (int)n, "state", state[n]));
-	json_decref(answers);
+	status_set_free(answers);
 	return rows;
 }
 
@@ -447,17 +439,17 @@ static enum outcome await_outcome(const struct key_edit *e)
 	enum outcome best = e->replicated && !e->incoming ? OUTCOME_WAITING : OUTCOME_NO_NODE;
 
 	for (;;) {
-		json_t *answers = key_edit_ask(e);
+		const struct status_set *answers = key_edit_ask(e);
 
-		for (size_t i = 0; i < json_array_size(answers) && best != OUTCOME_SETTLED; i++) {
-			const json_t *revision = key_edit_revision(json_array_get(answers, i));
+		for (size_t i = 0; i < answers->count && best != OUTCOME_SETTLED; i++) {
+			const json_t *revision = answers->node[i]->auth.revision;
 			enum outcome outcome = outcome_at(e, revision);
 
 			best = outcome > best ? outcome : best;
 			if (best == OUTCOME_SETTLED)
 				report_settled(e, revision);
 		}
-		json_decref(answers);
+		status_set_free(answers);
 		if (best != OUTCOME_WAITING || json_array_size(e->sockets) == 0 ||
 		    !waiter_pause(&waiter))
 			return best;

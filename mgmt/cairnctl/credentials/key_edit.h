@@ -11,6 +11,7 @@
 
 #include "mgmt/cli/args.h"
 #include "mgmt/credentials/key_file.h"
+#include "mgmt/status/status_set.h"
 
 struct key_edit {
 	const struct ctl_call *call;
@@ -42,9 +43,8 @@ int key_edit_begin(const struct ctl_call *call, struct key_edit **ret_edit);
  */
 int key_edit_load(struct key_edit *e, struct problem *p);
 
-/* Returns a new array with the status of each local node, and the key revision in one status. */
-json_t *key_edit_ask(const struct key_edit *e);
-const json_t *key_edit_revision(const json_t *status);
+/* Returns a new set with the status of each local node. */
+const struct status_set *key_edit_ask(const struct key_edit *e);
 
 /* Returns a new array with a row for each node: "node" and its key file's "state". */
 json_t *key_edit_nodes(const struct key_edit *e);

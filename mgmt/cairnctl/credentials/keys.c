@@ -142,17 +142,16 @@ int keys_set(const struct ctl_call *call)
 /* A node that is being removed would still receive the new secrets. */
 static int refuse_during_removal(const struct key_edit *e)
 {
-	json_t *answers = key_edit_ask(e);
-	const json_t *best = ask_best(answers);
+	const struct status_set *answers = key_edit_ask(e);
 	int rc = CTL_EXIT_OK;
 
 	for (uint32_t n = 0; n < NODES_MAX && !rc; n++)
-		if (members_state_is(members_at(best, n), CTL_NODE_LEAVING))
+		if (members_state_is(members_at(answers->best, n), CTL_NODE_LEAVING))
 			rc = output_fail(
 				CTL_EXIT_CONFLICT, ERROR_ROTATION_IN_PROGRESS,
 				"wait until cairnctl node list no longer shows the node",
 				"node %u is still leaving, and would learn the new secrets", n);
-	json_decref(answers);
+	status_set_free(answers);
 	return rc;
 }
 
@@ -188,21 +187,17 @@ int keys_rotate(const struct ctl_call *call)
 
 int keys_offer_rotation(const struct ctl_call *call)
 {
-	json_t *sockets, *answers, *answer;
+	json_t *sockets;
 	bool enabled = false;
-	uint32_t answered;
 	char line[16];
-	size_t i;
 
 	if (ask_sockets(call, &sockets) != CTL_EXIT_OK)
 		return CTL_EXIT_OK;
-	answers = ask_all(sockets, CTL_PATH_STATUS, &answered);
-	json_array_foreach(answers, i, answer)
-	{
-		enabled |= json_is_true(
-			json_object_get(json_object_get(answer, CTL_FIELD_AUTH), "enabled"));
-	}
-	json_decref(answers);
+	const struct status_set *answers = ask_statuses(sockets);
+
+	STATUS_SET_FOREACH (answer, answers)
+		enabled |= answer->auth.is_enabled;
+	status_set_free(answers);
 	json_decref(sockets);
 	if (!enabled)
 		return CTL_EXIT_OK;

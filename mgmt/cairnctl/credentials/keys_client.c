@@ -304,15 +304,13 @@ int keys_client_revoke(const struct ctl_call *call)
 }
 
 /* Returns the latest request under the client's previous secret that any node reports, or NULL. */
-static const json_t *old_use(const json_t *answers, const struct credential *c)
+static const json_t *old_use(const struct status_set *answers, const struct credential *c)
 {
-	const json_t *answer, *use, *latest = NULL;
-	size_t i, j;
+	const json_t *use, *latest = NULL;
+	size_t j;
 
-	json_array_foreach(answers, i, answer)
-	{
-		json_array_foreach(json_object_get(key_edit_revision(answer), "old_secrets"), j,
-				   use)
+	STATUS_SET_FOREACH (answer, answers) {
+		json_array_foreach(json_object_get(answer->auth.revision, "old_secrets"), j, use)
 		{
 			if (ask_number(use, "client") == c->principal &&
 			    (!latest || ask_number(use, "age_ms") < ask_number(latest, "age_ms")))
@@ -366,7 +364,8 @@ int keys_client_list(const struct ctl_call *call)
 					      "old_secret_used" };
 	const char *const *key = call->format == CTL_JSON ? fields : columns;
 	struct key_edit *e;
-	json_t *rows, *answers;
+	const struct status_set *answers;
+	json_t *rows;
 	int rc = key_edit_read(call, &e);
 
 	if (rc)
@@ -384,7 +383,7 @@ int keys_client_list(const struct ctl_call *call)
 					c->credential.secret_count > 1, key[4],
 					describe_use(e, old_use(answers, &c->credential))));
 	}
-	json_decref(answers);
+	status_set_free(answers);
 	if (call->format == CTL_JSON)
 		return output_json("cairn.clients/1", json_pack("{s:o}", "clients", rows));
 	return output_table(call, columns, rows);
@@ -473,13 +472,13 @@ static bool is_selected(const struct credential *c, const char *name)
 }
 
 /* Waits for applications that are just adopting their new files. Returns the nodes' status. */
-static json_t *await_switch(const struct key_edit *e, const char *name)
+static const struct status_set *await_switch(const struct key_edit *e, const char *name)
 {
 	struct waiter waiter = waiter_start(SWITCH_MS, 100);
 
 	for (;;) {
 		uint64_t waited_ms = clock_now_ms() - waiter.started_ms;
-		json_t *answers = key_edit_ask(e);
+		const struct status_set *answers = key_edit_ask(e);
 		bool waiting = false;
 
 		for (uint32_t i = 0; i < e->keys.client_count; i++) {
@@ -490,16 +489,16 @@ static json_t *await_switch(const struct key_edit *e, const char *name)
 				   (waited_ms < REPORT_MS ||
 				    (use && ask_number(use, "age_ms") < IN_USE_MS));
 		}
-		if (!waiting || json_array_size(answers) == 0 || !waiter_pause(&waiter))
+		if (!waiting || answers->count == 0 || !waiter_pause(&waiter))
 			return answers;
-		json_decref(answers);
+		status_set_free(answers);
 	}
 }
 
 int keys_client_drop_previous(struct key_edit *e, const char *name)
 {
 	bool force = args_option(e->call, "force") != NULL;
-	json_t *answers = force ? key_edit_ask(e) : await_switch(e, name);
+	const struct status_set *answers = force ? key_edit_ask(e) : await_switch(e, name);
 	int rc = CTL_EXIT_OK;
 
 	for (uint32_t i = 0; i < e->keys.client_count; i++) {
@@ -522,7 +521,7 @@ int keys_client_drop_previous(struct key_edit *e, const char *name)
 				    " s ago",
 				    address, c->name, ask_number(use, "age_ms") / MSEC_PER_SEC);
 	}
-	json_decref(answers);
+	status_set_free(answers);
 	return rc;
 }
 

@@ -316,7 +316,7 @@ static int request_handover(struct manager *m, struct hosted_catalog *catalog, v
 
 static int find_successor(const struct ctl_call *call, uint8_t *ret_node)
 {
-	json_t *answer;
+	const struct node_status *answer;
 	int rc;
 
 	*ret_node = HOSTED_ANY_NODE;
@@ -325,13 +325,13 @@ static int find_successor(const struct ctl_call *call, uint8_t *ret_node)
 	rc = ask_cluster(call, &answer);
 	if (rc)
 		return rc;
-	const json_t *member = members_find(answer, call->argument[1]);
+	const struct member_status *member = members_find(answer, call->argument[1]);
 
 	if (member)
-		*ret_node = (uint8_t)members_number(member);
+		*ret_node = (uint8_t)member->node;
 	else
 		rc = members_fail(answer, call->argument[1]);
-	json_decref(answer);
+	node_status_unref(answer);
 	return rc;
 }
 
@@ -417,7 +417,7 @@ static int delete_database(struct manager *m)
 	int rc = manager_read_catalog(m);
 	const struct hosted_definition *d = hosted_catalog_find(&m->catalog, m->name);
 	uint64_t id = d ? d->id : 0;
-	json_t *answer = NULL;
+	const struct node_status *answer = NULL;
 	char what[96];
 
 	if (!rc && !d)
@@ -427,7 +427,7 @@ static int delete_database(struct manager *m)
 	snprintf(what, sizeof(what), "delete the hosted database %s and all its data", m->name);
 	if (!rc)
 		rc = change_confirm(m->call, answer, what);
-	json_decref(answer);
+	node_status_unref(answer);
 	if (!rc)
 		kv_event_record(m->call, m->target.client, "hosted delete", cairn_text(m->name));
 	/* The name may be unrecorded, for example after a restore. */

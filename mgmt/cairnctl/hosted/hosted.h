@@ -6,6 +6,7 @@
 #include <jansson.h>
 
 #include "mgmt/cli/args.h"
+#include "mgmt/status/status_set.h"
 
 int hosted_command_create(const struct ctl_call *call);
 int hosted_command_list(const struct ctl_call *call);
@@ -20,7 +21,7 @@ int hosted_command_delete(const struct ctl_call *call);
 bool hosted_export_is_offline(const struct ctl_call *call);
 
 /* Prints the table of `cairnctl status` from the daemons' statuses, if there is a database. */
-void hosted_print_summary(const struct ctl_call *call, const json_t *answers);
+void hosted_print_summary(const struct ctl_call *call, const struct status_set *answers);
 
 /*
  * Has each database compare its standbys with its owner, until clock_now_ms() reaches end_ms at the

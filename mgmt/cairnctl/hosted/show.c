@@ -222,15 +222,15 @@ static json_t *summary_row(const json_t *database)
 	return row;
 }
 
-void hosted_print_summary(const struct ctl_call *call, const json_t *answers)
+void hosted_print_summary(const struct ctl_call *call, const struct status_set *answers)
 {
 	static const char *const columns[] = { "HOSTED", "STATE",  "OWNER", "PORT",
 					       "MEMORY", "BUDGET", NULL };
-	const json_t *databases = json_object_get(ask_best(answers), CTL_FIELD_HOSTED);
+	const json_t *databases = node_status_or_empty(answers->best)->hosted;
 
 	/* A witness has no catalog. */
-	for (size_t i = 0; !databases && i < json_array_size(answers); i++)
-		databases = json_object_get(json_array_get(answers, i), CTL_FIELD_HOSTED);
+	for (size_t i = 0; !databases && i < answers->count; i++)
+		databases = answers->node[i]->hosted;
 	if (!databases || call->format != CTL_TABLE || call->no_header)
 		return;
 	putchar('\n');

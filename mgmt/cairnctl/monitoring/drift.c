@@ -7,7 +7,6 @@
 
 #include "mgmt/cli/ask.h"
 #include "mgmt/cli/members.h"
-#include "mgmt/common/backup_schedule.h"
 #include "mgmt/common/error_id.h"
 
 #define TEXT_BYTES 1024u
@@ -67,10 +66,11 @@ static json_t *group_nodes(json_t *nodes, const char *name, bool only_gateways)
 	return groups;
 }
 
-static void compare(json_t *nodes, const char *name, json_t *answer)
+static void compare(json_t *nodes, const char *name, const struct node_status *answer)
 {
 	bool is_tls = strncmp(name, "redis.tls_", 10) == 0;
-	const char *list = is_tls ? CTL_FIELD_WARNINGS : CTL_FIELD_NOTICES, *value;
+	json_t *list = is_tls ? answer->warnings : answer->notices;
+	const char *value;
 	json_t *groups = group_nodes(nodes, name, is_tls), *names;
 	char text[TEXT_BYTES] = "", command[TEXT_BYTES];
 	const char *cure = command;
@@ -88,11 +88,9 @@ static void compare(json_t *nodes, const char *name, json_t *answer)
 		snprintf(text + used, sizeof(text) - used, "%s%.100s on %s", used ? "; " : "",
 			 value, json_string_value(names));
 	}
-	if (json_object_size(groups) > 1 && !json_object_get(answer, list))
-		json_object_set_new(answer, list, json_array());
 	if (json_object_size(groups) > 1)
 		json_array_append_new(
-			json_object_get(answer, list),
+			list,
 			json_pack("{s:s, s:o, s:s}", CTL_FIELD_ID, ERROR_SETTINGS_DIFFER,
 				  CTL_FIELD_TEXT,
 				  json_sprintf("%s differs between the nodes: %s", name, text),
@@ -100,44 +98,41 @@ static void compare(json_t *nodes, const char *name, json_t *answer)
 	json_decref(groups);
 }
 
-void drift_report(json_t *answers)
+void drift_report(const struct status_set *answers)
 {
-	json_t *sockets = json_array(), *data = json_array(), *nodes = json_object();
-	json_t *answer, *configs, *value;
+	json_t *sockets = json_array(), *nodes = json_object();
+	struct status_set *data = status_set_new();
+	json_t *configs, *value;
 	uint32_t answered;
 	const char *name;
 	size_t i;
 
-	json_array_foreach(answers, i, answer)
-	{
-		const json_t *own = json_object_get(answer, CTL_FIELD_NODE);
-		const json_t *member = members_at(ask_best(answers), ask_number(own, "id"));
+	STATUS_SET_FOREACH (answer, answers) {
+		const struct member_status *member = members_at(answers->best, answer->node.id);
 
-		if (!own || !member || strcmp(ask_text(member, "role", ""), "witness") == 0)
+		if (!answer->node.exists || !member || member->is_witness)
 			continue;
-		json_array_append(sockets, json_object_get(answer, "socket"));
-		json_array_append(data, answer);
+		json_array_append_new(sockets, json_string(answer->socket));
+		status_set_add(data, answer);
 	}
 	configs =
 		json_array_size(sockets) > 1 ? ask_all(sockets, CTL_PATH_CONFIG, &answered) : NULL;
 	json_array_foreach(configs, i, value)
 	{
-		const json_t *own = json_object_get(json_array_get(data, i), CTL_FIELD_NODE);
-		const json_t *schedule =
-			json_object_get(json_array_get(data, i), BACKUP_SCHEDULE_FIELD);
+		const struct node_status *own = data->node[i];
 		json_t *settings = json_object_get(value, "settings");
 
 		json_object_set_new(settings, SCHEDULE,
-				    json_string(ask_text(schedule, "destination", "")));
-		json_object_set(nodes, ask_text(own, "name", "?"), settings);
+				    json_string(ask_text(own->backups, "destination", "")));
+		json_object_set(nodes, own->node.name, settings);
 	}
 	json_object_foreach(json_object_iter_value(json_object_iter(nodes)), name, value)
 	{
 		if (!matches(name, ignored))
-			compare(nodes, name, json_array_get(data, 0));
+			compare(nodes, name, data->node[0]);
 	}
 	json_decref(configs);
 	json_decref(nodes);
-	json_decref(data);
+	status_set_free(data);
 	json_decref(sockets);
 }

@@ -3,12 +3,12 @@
 #ifndef CAIRN_MGMT_CAIRNCTL_MONITORING_DRIFT_H
 #define CAIRN_MGMT_CAIRNCTL_MONITORING_DRIFT_H
 
-#include <jansson.h>
+#include "mgmt/status/status_set.h"
 
 /*
- * Compares the data nodes among the statuses from ask_all, and adds each difference to the first
- * one. A difference in TLS between gateways becomes a warning, and any other a notice.
+ * Compares the data nodes among the statuses, and adds each difference to the first one. A
+ * difference in TLS between gateways becomes a warning, and any other a notice.
  */
-void drift_report(json_t *answers);
+void drift_report(const struct status_set *answers);
 
 #endif

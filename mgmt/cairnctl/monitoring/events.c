@@ -27,7 +27,7 @@ static int by_time(const void *a, const void *b)
 }
 
 /* All events of one node after *after, which moves on; as many as it tells. */
-static void collect(const char *socket, const json_t *name, uint64_t *after, json_t *events)
+static void collect(const char *socket, const char *name, uint64_t *after, json_t *events)
 {
 	char error[HTTP_CLIENT_ERROR_BYTES], path[64];
 	json_t *answer, *event;
@@ -39,13 +39,12 @@ static void collect(const char *socket, const json_t *name, uint64_t *after, jso
 		snprintf(path, sizeof(path), CTL_PATH_EVENTS "?after=%" PRIu64, *after);
 		if (http_client_request(socket, path, false, ANSWER_MS, &status, &answer, error) <
 		    0) {
-			output_note("warning: the events of %s are incomplete: %s",
-				    json_string_value(name), error);
+			output_note("warning: the events of %s are incomplete: %s", name, error);
 			return;
 		}
 		json_array_foreach(json_object_get(answer, "events"), i, event)
 		{
-			json_object_set(event, "at", (json_t *)name);
+			json_object_set_new(event, "at", json_string(name));
 			json_array_append(events, event);
 		}
 		*after = ask_number(answer, "last");
@@ -114,40 +113,35 @@ struct sources {
 	json_t *sockets;
 	uint64_t after[16];
 	size_t count;
-	uint32_t answered;
+	size_t answered;
 };
 
 /* Some events, such as a bulk deletion, are recorded by only one node. */
-static void note_missing(const struct sources *s, const json_t *answers)
+static void note_missing(const struct sources *s, const struct status_set *answers)
 {
-	const json_t *members = json_object_get(ask_best(answers), CTL_FIELD_MEMBERS), *member;
-	size_t i;
-
-	json_array_foreach(members, i, member)
-	{
-		if (!members_own_status(answers, members_number(member)))
-			output_note("warning: the events of %s are missing%s",
-				    ask_text(member, "name", "?"),
+	MEMBER_STATUS_FOREACH (member, answers->best) {
+		if (!members_own_status(answers, member->node))
+			output_note("warning: the events of %s are missing%s", member->name,
 				    s->answered < s->count ? "" : "; use a context or --hosts");
 	}
 }
 
 static json_t *gather(struct sources *s, uint64_t since_ns, bool first)
 {
-	json_t *events = json_array(), *answer, *name;
-	json_t *answers = ask_all(s->sockets, CTL_PATH_STATUS, &s->answered);
+	json_t *events = json_array();
+	const struct status_set *answers = ask_statuses(s->sockets);
 
+	s->answered = answers->answered;
 	if (first)
 		note_missing(s, answers);
 	/* Who does not even say its name is not waited for again. */
 	for (size_t i = 0; i < s->count; i++) {
-		answer = json_array_get(answers, i);
-		name = json_object_get(json_object_get(answer, CTL_FIELD_NODE), "name");
-		if (name)
-			collect(json_string_value(json_array_get(s->sockets, i)), name,
-				&s->after[i], events);
+		const struct node_status *answer = answers->node[i];
+
+		if (answer->node.exists)
+			collect(answer->socket, answer->node.name, &s->after[i], events);
 	}
-	json_decref(answers);
+	status_set_free(answers);
 	return sorted(events, since_ns);
 }
 

@@ -12,7 +12,8 @@
 enum rank { RANK_CAUSE, RANK_CLUSTER, RANK_OWN, RANK_PEER, RANK_NOTICE, RANK_COUNT };
 
 struct merge {
-	const json_t *answers, *best;
+	const struct status_set *answers;
+	const struct node_status *best;
 	json_t *ranked[RANK_COUNT];
 };
 
@@ -63,9 +64,9 @@ static json_t *find_equal(const struct merge *m, const json_t *finding)
 }
 
 /* In a removed node's own fix, HOST is its machine. Elsewhere it is one that the user chooses. */
-static json_t *complete_fix(const json_t *answer, const json_t *w, const char *cure)
+static json_t *complete_fix(const struct node_status *answer, const json_t *w, const char *cure)
 {
-	const char *host = hosts_name(ask_text(answer, "socket", "")), *at;
+	const char *host = hosts_name(answer->socket), *at;
 	json_t *fix = json_string(cure);
 
 	while (host && has_id(w, PROBLEM_REMOVED) && (at = strstr(cure, " HOST"))) {
@@ -81,10 +82,10 @@ static json_t *complete_fix(const json_t *answer, const json_t *w, const char *c
 }
 
 /* `cure` replaces the warning's fix unless it is NULL. */
-static void add(struct merge *m, enum rank rank, const json_t *answer, const json_t *w,
+static void add(struct merge *m, enum rank rank, const struct node_status *answer, const json_t *w,
 		const char *cure)
 {
-	const char *name = ask_text(json_object_get(answer, CTL_FIELD_NODE), "name", "-");
+	const char *name = node_status_text_or(answer->node.name, "-");
 	json_t *finding =
 		json_pack("{s:[s], s:s, s:s, s:o, s:O*}", "nodes", name, CTL_FIELD_ID,
 			  ask_text(w, CTL_FIELD_ID, "-"), CTL_FIELD_TEXT,
@@ -106,10 +107,11 @@ static bool only_stopped_are_missing(const struct merge *m)
 {
 	bool any = false;
 
-	for (uint64_t node = 0; node < NODES_MAX; node++) {
-		if (!json_is_false(json_object_get(members_at(m->best, node), "heard")))
+	MEMBER_STATUS_FOREACH (member, m->best) {
+		if (member->is_heard)
 			continue;
-		if (!members_state_is(members_own_status(m->answers, node), CTL_STATE_STOPPED))
+		if (!node_status_is(members_own_status(m->answers, member->node),
+				    CTL_STATE_STOPPED))
 			return false;
 		any = true;
 	}
@@ -129,7 +131,7 @@ static bool is_listed(const json_t *list, const json_t *w)
 }
 
 /* The usual fixes of these findings suggest a disaster recovery. */
-static void add_cluster_finding(struct merge *m, const json_t *answer, const json_t *w)
+static void add_cluster_finding(struct merge *m, const struct node_status *answer, const json_t *w)
 {
 	bool lacks_nodes = has_id(w, PROBLEM_NO_QUORUM) || has_id(w, PROBLEM_RECOVERING);
 
@@ -143,25 +145,25 @@ static void add_cluster_finding(struct merge *m, const json_t *answer, const jso
 }
 
 /* The best informed node observes its peers. Any other node counts only for itself. */
-static void add_observation(struct merge *m, const json_t *answer, const json_t *w)
+static void add_observation(struct merge *m, const struct node_status *answer, const json_t *w)
 {
 	const json_t *about = json_object_get(w, CTL_FIELD_ABOUT);
-	const json_t *own =
+	const struct node_status *own =
 		about ? members_own_status(m->answers, (uint64_t)json_integer_value(about)) : NULL;
 
 	if (own != answer && is_guess(w) && members_is_down(own) &&
-	    json_array_size(json_object_get(own, CTL_FIELD_WARNINGS)) > 0)
+	    json_array_size(node_status_or_empty(own)->warnings) > 0)
 		return;
 	if (answer == m->best || !m->best || (own == answer && !is_listed(m->ranked[RANK_PEER], w)))
 		add(m, RANK_PEER, answer, w, NULL);
 }
 
-static void add_answer(struct merge *m, const json_t *answer)
+static void add_answer(struct merge *m, const struct node_status *answer)
 {
 	const json_t *w;
 	size_t i;
 
-	json_array_foreach(json_object_get(answer, CTL_FIELD_WARNINGS), i, w)
+	json_array_foreach(answer->warnings, i, w)
 	{
 		if (is_about_cluster(w))
 			add_cluster_finding(m, answer, w);
@@ -170,23 +172,24 @@ static void add_answer(struct merge *m, const json_t *answer)
 		else
 			add(m, members_is_down(answer) ? RANK_CAUSE : RANK_OWN, answer, w, NULL);
 	}
-	json_array_foreach(json_object_get(answer, CTL_FIELD_NOTICES), i, w)
+	json_array_foreach(answer->notices, i, w)
 	{
 		add(m, RANK_NOTICE, answer, w, NULL);
 	}
 }
 
-json_t *findings_merge(const json_t *answers)
+json_t *findings_merge(const struct status_set *answers)
 {
-	struct merge m = { .answers = answers, .best = ask_best(answers) };
+	struct merge m = { .answers = answers, .best = answers->best };
 	json_t *findings = json_array();
 
 	for (enum rank rank = 0; rank < RANK_COUNT; rank++)
 		m.ranked[rank] = json_array();
-	add_answer(&m, m.best);
-	for (size_t i = 0; i < json_array_size(answers); i++)
-		if (json_array_get(answers, i) != m.best)
-			add_answer(&m, json_array_get(answers, i));
+	if (m.best)
+		add_answer(&m, m.best);
+	STATUS_SET_FOREACH (answer, answers)
+		if (answer != m.best)
+			add_answer(&m, answer);
 	for (enum rank rank = 0; rank < RANK_COUNT; rank++) {
 		json_array_extend(findings, m.ranked[rank]);
 		json_decref(m.ranked[rank]);

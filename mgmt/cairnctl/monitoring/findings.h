@@ -3,8 +3,7 @@
 #ifndef CAIRN_MGMT_CAIRNCTL_MONITORING_FINDINGS_H
 #define CAIRN_MGMT_CAIRNCTL_MONITORING_FINDINGS_H
 
-#include <jansson.h>
-#include <stdbool.h>
+#include "mgmt/status/status_set.h"
 
 /*
  * Returns a new array of {"nodes": [reporting node's name], "id", "text", "cure"}, in this order:
@@ -15,8 +14,8 @@
  *   4. what nodes observe about a peer, unless that peer has reported why it is down;
  *   5. notices.
  *
- * `answers` is the result of ask_all for the status. A host that it names replaces HOST in a fix.
+ * If a status came from a host, that host replaces HOST in a fix.
  */
-json_t *findings_merge(const json_t *answers);
+json_t *findings_merge(const struct status_set *answers);
 
 #endif

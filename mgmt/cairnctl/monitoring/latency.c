@@ -41,8 +41,8 @@ struct measurement {
 	struct node_times *list;
 	size_t count;
 	json_t *answers;
-	const json_t *best; /* status from the most up-to-date node, or NULL */
-	bool since_start;   /* the figures cover the time since startup */
+	const struct node_status *best; /* from the most up-to-date node; empty if there is none */
+	bool since_start;		/* the figures cover the time since startup */
 	struct latency_verdict verdict;
 	bool known; /* the node named in the verdict reported its own measurements */
 };
@@ -125,7 +125,7 @@ static uint64_t mean(const struct latency *l)
 /* The node's last gossiped summary, for nodes that were not queried directly. */
 static struct latency_node from_gossip(const struct measurement *l, uint8_t node)
 {
-	const json_t *load = json_object_get(members_at(l->best, node), "load");
+	const json_t *load = member_status_or_empty(members_at(l->best, node))->load;
 	struct latency_node n = { .reported =
 					  json_is_object(load) && ask_number(load, "core_us") != 0,
 				  .writes = l->since_start ? 0 : ask_number(load, "followed"),
@@ -146,7 +146,7 @@ static void blame_processor(struct measurement *l)
 	const json_t *slow;
 	size_t i;
 
-	json_array_foreach(json_object_get(l->best, CTL_FIELD_SLOW), i, slow)
+	json_array_foreach(l->best->slow, i, slow)
 	{
 		uint64_t node = ask_number(slow, CTL_FIELD_NODE);
 
@@ -162,8 +162,7 @@ static void blame_processor(struct measurement *l)
 static void find_bottleneck(struct measurement *l)
 {
 	struct latency_node node[NODES_MAX] = { 0 };
-	const json_t *cluster = json_object_get(l->best, CTL_FIELD_CLUSTER);
-	bool raft = strcmp(ask_text(cluster, "engine", ""), "raft") == 0;
+	const struct cluster_status *cluster = &l->best->cluster;
 	bool alone = writes(l, true) == 0;
 
 	for (uint8_t n = 0; n < NODES_MAX; n++)
@@ -183,22 +182,16 @@ static void find_bottleneck(struct measurement *l)
 			n->acked_us[p] = mean(&t->stage[LATENCY_ACKED + p]);
 	}
 	l->verdict =
-		latency_verdict(node, raft ? (uint32_t)ask_number(cluster, "voters") / 2 + 1 : 0);
+		latency_verdict(node, cluster->is_raft ? (uint32_t)cluster->voters / 2 + 1 : 0);
 	blame_processor(l);
 	l->known = node[l->verdict.node].reported;
 }
 
 static json_t *name_of(const struct measurement *l, uint8_t node)
 {
-	const json_t *member;
-	size_t i;
+	const struct member_status *member = members_at(l->best, node);
 
-	json_array_foreach(json_object_get(l->best, CTL_FIELD_MEMBERS), i, member)
-	{
-		if (ask_number(member, "node") == node && json_object_get(member, "name"))
-			return json_incref(json_object_get(member, "name"));
-	}
-	return json_sprintf("node %u", node);
+	return member ? json_string(member->name) : json_sprintf("node %u", node);
 }
 
 static void print_verdict(const struct measurement *l)
@@ -279,7 +272,7 @@ static int print_json(const struct measurement *l)
 				     l->since_start, "verdict", "cause",
 				     latency_cause_name(v->cause), "at", v->at, "node", v->node,
 				     "us", (json_int_t)v->us, "nodes", nodes, CTL_FIELD_SLOW,
-				     json_object_get(l->best, CTL_FIELD_SLOW)));
+				     l->best->slow));
 }
 
 static const char *time_text(uint64_t us, char out[24])
@@ -431,9 +424,8 @@ static void measure(struct measurement *l, const json_t *sockets, uint64_t watch
 int latency_show(const struct ctl_call *call)
 {
 	uint64_t watch_ns = WATCH_NS;
-	json_t *sockets, *status;
+	json_t *sockets;
 	struct measurement measurement = { 0 };
-	uint32_t answered;
 	int rc = args_duration(call, "for", (struct ctl_range) { 0, 3600000000000ull }, &watch_ns);
 
 	if (!rc)
@@ -444,14 +436,16 @@ int latency_show(const struct ctl_call *call)
 	measurement.list = calloc(measurement.count + 1, sizeof(*measurement.list));
 	must(measurement.list != NULL);
 	measure(&measurement, sockets, watch_ns);
-	status = ask_all(sockets, CTL_PATH_STATUS, &answered);
-	measurement.best = ask_best(status);
+	const struct status_set *statuses = ask_statuses(sockets);
+	size_t answered = statuses->answered;
+
+	measurement.best = node_status_or_empty(statuses->best);
 	find_bottleneck(&measurement);
 	rc = call->format == CTL_JSON ? print_json(&measurement)
 				      : print_table(call, &measurement, sockets);
 	if (call->format != CTL_JSON && answered != 0)
 		print_verdict(&measurement);
-	json_decref(status);
+	status_set_free(statuses);
 	json_decref(sockets);
 	json_decref(measurement.answers);
 	free(measurement.list);

@@ -22,20 +22,16 @@ static json_t *group_of(json_t *groups, const json_t *mode)
 	return group;
 }
 
-json_t *read_modes_merge(const json_t *answers)
+json_t *read_modes_merge(const struct status_set *answers)
 {
 	json_t *groups = json_array();
-	const json_t *answer;
-	size_t i;
 
-	json_array_foreach(answers, i, answer)
-	{
-		const json_t *mode = json_object_get(answer, CTL_FIELD_READ_MODE);
-		const char *name = ask_text(json_object_get(answer, CTL_FIELD_NODE), "name", "-");
+	STATUS_SET_FOREACH (answer, answers) {
+		const json_t *mode = answer->read_mode;
 
 		if (json_is_object(mode))
 			json_array_append_new(json_object_get(group_of(groups, mode), "nodes"),
-					      json_string(name));
+					      json_string(answer->node.name));
 	}
 	return groups;
 }

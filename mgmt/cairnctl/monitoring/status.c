@@ -38,11 +38,6 @@ static const char *const plain_columns[] = { "NODE",	"ID",	 "ROLE", "STATE", "HE
 					     "KEYS",	"SPACE", "UP",	 "PID",	  "ADDRESS",
 					     "CLUSTER", NULL };
 
-static json_t *group(const json_t *answer, const char *name, const char *field)
-{
-	return json_object_get(json_object_get(answer, name), field);
-}
-
 static void set_text(json_t *row, const char *column, const char *format, uint64_t n)
 {
 	char text[32];
@@ -51,13 +46,25 @@ static void set_text(json_t *row, const char *column, const char *format, uint64
 	json_object_set_new(row, column, json_string(text));
 }
 
-static void set_us(json_t *row, const char *column, const json_t *us)
+/* Leaves the cell as it is if the number is unknown. */
+static void set_number(json_t *row, const char *column, uint64_t n)
 {
-	uint64_t n = (uint64_t)json_integer_value(us);
+	if (n != STATUS_UNKNOWN)
+		json_object_set_new(row, column, json_integer((json_int_t)n));
+}
 
-	if (json_is_integer(us))
-		set_text(row, column, n < 10000 ? "%" PRIu64 "us" : "%" PRIu64 "ms",
-			 n < 10000 ? n : n / 1000);
+/* Leaves the cell as it is if the text is missing. */
+static void set_string(json_t *row, const char *column, const char *text)
+{
+	if (text[0])
+		json_object_set_new(row, column, json_string(text));
+}
+
+static void set_us(json_t *row, const char *column, uint64_t us)
+{
+	if (us != STATUS_UNKNOWN)
+		set_text(row, column, us < 10000 ? "%" PRIu64 "us" : "%" PRIu64 "ms",
+			 us < 10000 ? us : us / 1000);
 }
 
 static const char *duration_text(uint64_t s, char text[32])
@@ -71,11 +78,11 @@ static const char *duration_text(uint64_t s, char text[32])
 	return text;
 }
 
-static void set_uptime(json_t *row, const json_t *ms)
+static void set_uptime(json_t *row, uint64_t ms)
 {
 	char text[32];
 
-	duration_text((uint64_t)json_integer_value(ms) / 1000, text);
+	duration_text(ms / 1000, text);
 	json_object_set_new(row, "UP", json_string(text));
 }
 
@@ -92,156 +99,122 @@ static const char *bypass_of(const char *path)
 }
 
 /* What only the node itself knows. */
-static void add_own(json_t *row, const json_t *answer)
+static void add_own(json_t *row, const struct node_status *answer)
 {
-	const char *state = ask_text(answer, CTL_FIELD_STATE, NULL);
+	const char *state = answer->state;
 
 	/*
 	 * A process that does not run is more than a silence; that it serves, or votes, is for the
 	 * others to say: they know when nobody hears it.
 	 */
-	if (state && (!works(state) || !json_object_get(row, "STATE")))
+	if (state[0] && (!works(state) || !json_object_get(row, "STATE")))
 		json_object_set_new(row, "STATE", json_string(state));
-	json_object_set(row, "KEYS", group(answer, CTL_FIELD_STORE, "keys"));
-	json_object_set(row, "SPACE", group(answer, CTL_FIELD_STORE, "space"));
-	if (json_is_integer(group(answer, CTL_FIELD_STORE, "percent")))
-		set_text(row, "MEM", "%" PRIu64 "%%",
-			 (uint64_t)json_integer_value(group(answer, CTL_FIELD_STORE, "percent")));
-	if (json_is_integer(group(answer, CTL_FIELD_LOG, "percent")))
-		set_text(row, "LOG", "%" PRIu64 "%%",
-			 (uint64_t)json_integer_value(group(answer, CTL_FIELD_LOG, "percent")));
-	json_object_set(row, "PID", group(answer, CTL_FIELD_DATAPLANE, "pid"));
-	json_object_set(row, "PATH", group(answer, CTL_FIELD_DATAPLANE, "path"));
-	if (ask_text(row, "PATH", NULL))
-		json_object_set_new(row, "BYPASS",
-				    json_string(bypass_of(ask_text(row, "PATH", ""))));
-	set_uptime(row, group(answer, CTL_FIELD_DATAPLANE, "uptime_ms"));
-	if (json_is_string(group(answer, CTL_FIELD_DATAPLANE, "version")))
-		json_object_set(row, "VERSION", group(answer, CTL_FIELD_DATAPLANE, "version"));
+	set_number(row, "KEYS", answer->store.keys);
+	set_string(row, "SPACE", answer->store.space);
+	if (answer->store.percent != STATUS_UNKNOWN)
+		set_text(row, "MEM", "%" PRIu64 "%%", answer->store.percent);
+	if (answer->log.percent != STATUS_UNKNOWN)
+		set_text(row, "LOG", "%" PRIu64 "%%", answer->log.percent);
+	set_number(row, "PID", answer->dataplane.pid);
+	set_string(row, "PATH", answer->dataplane.path);
+	if (answer->dataplane.path[0])
+		set_string(row, "BYPASS", bypass_of(answer->dataplane.path));
+	set_uptime(row, answer->dataplane.uptime_ms);
+	set_string(row, "VERSION", answer->dataplane.version);
 }
 
-static const json_t *answer_of(const json_t *answers, const json_t *id)
+static const struct node_status *answer_of(const struct status_set *answers, uint64_t id)
 {
-	const json_t *answer;
-	size_t i;
-
-	json_array_foreach((json_t *)answers, i, answer)
-	{
-		if (json_equal(group(answer, CTL_FIELD_NODE, "id"), (json_t *)id))
+	STATUS_SET_FOREACH (answer, answers)
+		if (answer->node.exists && answer->node.id == id)
 			return answer;
-	}
 	return NULL;
 }
 
 /*
- * lag_of: updates that a node lacks; NULL: not known. Engine hermes: members lack none. Engine
+ * lag_of: updates that a node lacks, or STATUS_UNKNOWN. Engine hermes: members lack none. Engine
  * raft: the most that the leader of any shard says.
  */
-static json_t *lag_of(const json_t *answers, const json_t *member)
+static uint64_t lag_of(const struct status_set *answers, const struct member_status *member)
 {
-	const json_t *cluster = json_object_get(ask_best(answers), CTL_FIELD_CLUSTER);
-	json_int_t node = json_integer_value(json_object_get(member, "node")), most = 0;
-	const json_t *leader;
-	size_t i;
+	const struct node_status *best = answers->best;
+	uint64_t most = 0;
 
-	if (strcmp(ask_text(cluster, "engine", ""), "raft") != 0)
-		return strcmp(ask_text(member, "role", ""), "member") == 0 ? json_integer(0) : NULL;
-	json_array_foreach(json_object_get(ask_best(answers), "leaders"), i, leader)
-	{
-		const json_t *says = json_object_get(answer_of(answers, leader), "lag");
-		const json_t *lag = json_array_get(says, (size_t)node);
+	if (!best->cluster.is_raft)
+		return member->is_data_member ? 0 : STATUS_UNKNOWN;
+	for (size_t shard = 0; shard < best->leader_count; shard++) {
+		const struct node_status *leader = answer_of(answers, best->leader[shard]);
 
-		if (!json_is_integer(lag))
-			return NULL;
-		most = json_integer_value(lag) > most ? json_integer_value(lag) : most;
+		if (!leader || leader->lag[member->node % NODES_MAX] == STATUS_UNKNOWN)
+			return STATUS_UNKNOWN;
+		most = max_u64(most, leader->lag[member->node % NODES_MAX]);
 	}
-	return json_integer(most);
+	return most;
 }
 
-static json_t *member_row(const json_t *member, const json_t *own, const json_t *answers)
+static json_t *member_row(const struct member_status *member, const struct node_status *own,
+			  const struct status_set *answers)
 {
 	json_t *row = json_object();
-	const json_t *heard = json_object_get(member, "heard_ms");
-	const json_t *load = json_object_get(member, "load");
+	const json_t *load = member->load;
 
-	json_object_set(row, "NODE", json_object_get(member, "name"));
-	json_object_set(row, "ID", json_object_get(member, "node"));
-	json_object_set(row, "ADDRESS", json_object_get(member, "address"));
+	set_string(row, "NODE", member->name);
+	set_number(row, "ID", member->node);
+	set_string(row, "ADDRESS", member->address);
 	json_object_set_new(
 		row, "ROLE",
-		json_sprintf("%s%s", members_display_role(member),
-			     json_is_true(json_object_get(member, "leader")) ? "*" : ""));
-	json_object_set_new(row, "STATE", json_string(members_display_state(member)));
-	if (json_is_integer(heard))
-		set_text(row, "HEARD", "%" PRIu64 "ms", (uint64_t)json_integer_value(heard));
-	set_us(row, "RTT", json_object_get(member, "rtt_us"));
-	set_us(row, "DISK", json_object_get(member, "disk_us"));
-	json_object_set_new(row, "LAG", lag_of(answers, member));
-	json_object_set(row, "VERSION", json_object_get(member, "version"));
-	json_object_set(row, "EPOCH", json_object_get(member, "epoch"));
-	json_object_set(row, "INCARNATION", json_object_get(member, "incarnation"));
+		json_sprintf("%s%s", members_display_role(member), member->is_leader ? "*" : ""));
+	set_string(row, "STATE", members_display_state(member));
+	if (member->heard_ms != STATUS_UNKNOWN)
+		set_text(row, "HEARD", "%" PRIu64 "ms", member->heard_ms);
+	set_us(row, "RTT", member->rtt_us);
+	set_us(row, "DISK", member->disk_us);
+	set_number(row, "LAG", lag_of(answers, member));
+	set_string(row, "VERSION", member->version);
+	set_number(row, "EPOCH", member->epoch);
+	set_text(row, "INCARNATION", "%" PRIu64, member->incarnation);
 	/* What it tells the others; its own cairnd, where that is asked, knows it better. */
-	json_object_set(row, "KEYS", json_object_get(member, "keys"));
-	json_object_set(row, "SPACE", json_object_get(member, "space"));
+	set_number(row, "KEYS", member->keys);
+	set_string(row, "SPACE", member->space);
 	if (ask_number(load, "memory_permille") != 0)
 		set_text(row, "MEM", "%" PRIu64 "%%", ask_number(load, "memory_permille") / 10);
 	if (json_is_object(load))
 		set_text(row, "LOG", "%" PRIu64 "%%", ask_number(load, "log_percent"));
-	if (json_is_integer(json_object_get(member, "uptime_ms")))
-		set_uptime(row, json_object_get(member, "uptime_ms"));
+	if (member->uptime_ms != STATUS_UNKNOWN)
+		set_uptime(row, member->uptime_ms);
 	if (own)
 		add_own(row, own);
 	return row;
 }
 
 /* A node that no cluster knows, or whose cluster nobody knows. */
-static json_t *stranger_row(const json_t *answer)
+static json_t *stranger_row(const struct node_status *answer)
 {
 	json_t *row = json_object();
-	json_t *name = group(answer, CTL_FIELD_NODE, "name");
 
-	json_object_set(row, "NODE", name ? name : json_object_get(answer, "socket"));
-	json_object_set(row, "ID", group(answer, CTL_FIELD_NODE, "id"));
-	json_object_set(row, "ADDRESS", group(answer, CTL_FIELD_NODE, "address"));
-	json_object_set(row, "INCARNATION", group(answer, CTL_FIELD_NODE, "incarnation"));
-	if (name)
-		add_own(row, answer);
-	else
-		json_object_set(row, "STATE", json_object_get(answer, CTL_FIELD_STATE));
+	if (!answer->node.exists) {
+		set_string(row, "NODE", answer->socket);
+		set_string(row, "STATE", answer->state);
+		return row;
+	}
+	set_string(row, "NODE", answer->node.name);
+	set_number(row, "ID", answer->node.id);
+	set_string(row, "ADDRESS", answer->node.address);
+	set_text(row, "INCARNATION", "%" PRIu64, answer->node.incarnation);
+	add_own(row, answer);
 	return row;
 }
 
-static bool is_member(const json_t *members, const json_t *id)
+json_t *status_rows(const struct status_set *answers)
 {
-	const json_t *member;
-	size_t i;
-
-	json_array_foreach((json_t *)members, i, member)
-	{
-		if (json_equal(json_object_get(member, "node"), (json_t *)id))
-			return true;
-	}
-	return false;
-}
-
-json_t *status_rows(const json_t *answers)
-{
-	json_t *members = json_object_get(ask_best(answers), CTL_FIELD_MEMBERS);
-	const json_t *member, *answer;
 	json_t *rows = json_array();
-	size_t i;
 
-	json_array_foreach(members, i, member)
-	{
-		const json_t *own = answer_of(answers, json_object_get(member, "node"));
-
-		json_array_append_new(rows, member_row(member, own, answers));
-	}
-	json_array_foreach((json_t *)answers, i, answer)
-	{
-		const json_t *id = group(answer, CTL_FIELD_NODE, "id");
-
-		if (members && (!id || is_member(members, id)))
+	MEMBER_STATUS_FOREACH (member, answers->best)
+		json_array_append_new(
+			rows, member_row(member, answer_of(answers, member->node), answers));
+	STATUS_SET_FOREACH (answer, answers) {
+		if (answers->best &&
+		    (!answer->node.exists || members_at(answers->best, answer->node.id)))
 			continue;
 		json_array_append_new(rows, stranger_row(answer));
 	}
@@ -254,40 +227,28 @@ json_t *status_rows(const json_t *answers)
  */
 
 /* If every node of the cluster responded, any silent socket belongs to a removed node. */
-static bool all_responded(const json_t *answers)
+static bool all_responded(const struct status_set *answers)
 {
-	json_t *members = json_object_get(ask_best(answers), CTL_FIELD_MEMBERS);
-	const json_t *member;
-	size_t i;
-
-	json_array_foreach(members, i, member)
-	{
-		if (!answer_of(answers, json_object_get(member, "node")))
+	MEMBER_STATUS_FOREACH (member, answers->best)
+		if (!answer_of(answers, member->node))
 			return false;
-	}
-	return json_array_size(members) > 0;
+	return answers->best && answers->best->member_count > 0;
 }
 
 /* other_cluster: an answer of another cluster than the best informed one's; NULL: none. */
-static const json_t *other_cluster(const json_t *answers)
+static const struct node_status *other_cluster(const struct status_set *answers)
 {
-	const char *own = json_string_value(group(ask_best(answers), CTL_FIELD_CLUSTER, "id"));
-	const json_t *answer;
-	size_t i;
+	const char *own = node_status_or_empty(answers->best)->cluster.id;
 
-	json_array_foreach((json_t *)answers, i, answer)
-	{
-		const char *id = json_string_value(group(answer, CTL_FIELD_CLUSTER, "id"));
-
-		if (own && id && strcmp(id, own) != 0)
+	STATUS_SET_FOREACH (answer, answers)
+		if (own[0] && answer->cluster.id[0] && strcmp(answer->cluster.id, own) != 0)
 			return answer;
-	}
 	return NULL;
 }
 
-const char *status_word(const json_t *answers)
+const char *status_word(const struct status_set *answers)
 {
-	return node_report_cluster_status(answers, ask_best(answers));
+	return node_report_cluster_status(answers);
 }
 
 static void print_finding(const json_t *finding)
@@ -304,49 +265,41 @@ static void print_finding(const json_t *finding)
 }
 
 /* Once the quota is reached, larger members refuse growth too, although they are not full. */
-static bool may_limit(const json_t *answer, const json_t *member)
+static bool may_limit(const struct node_status *answer, const struct member_status *member)
 {
-	const json_t *nodes = group(answer, "capacity", "limited_by");
+	const json_t *nodes = json_object_get(answer->capacity, "limited_by");
 
 	for (size_t i = 0; i < json_array_size(nodes); i++)
-		if (json_equal(json_array_get(nodes, i), json_object_get(member, "node")))
+		if ((uint64_t)json_integer_value(json_array_get(nodes, i)) == member->node)
 			return true;
-	return !nodes ||
-	       strcmp(ask_text(json_object_get(answer, CTL_FIELD_STORE), "space", ""), "OK") == 0;
+	return !nodes || strcmp(answer->store.space, "OK") == 0;
 }
 
 /* Names the members that refuse growth and whose own warnings are not among `answers`. */
-static void print_full_members(const json_t *answers)
+static void print_full_members(const struct status_set *answers)
 {
-	const json_t *member;
-	size_t i;
 
-	json_array_foreach(json_object_get(ask_best(answers), CTL_FIELD_MEMBERS), i, member)
-	{
-		if (answer_of(answers, json_object_get(member, "node")) ||
-		    !may_limit(ask_best(answers), member) ||
-		    strcmp(ask_text(member, "space", "OK"), "OK") == 0 ||
-		    strcmp(ask_text(member, "role", ""), "member") != 0)
+	MEMBER_STATUS_FOREACH (member, answers->best) {
+		if (answer_of(answers, member->node) || !may_limit(answers->best, member) ||
+		    strcmp(node_status_text_or(member->space, "OK"), "OK") == 0 ||
+		    !member->is_data_member)
 			continue;
 		output_note(
 			"%s: CAIRN-0637 the node's store or log is full, so writes that need "
 			"space are rejected and transactions may keep their keys locked\n"
 			"  fix: delete keys, or run cairnctl health on that node to see which "
 			"setting to raise",
-			ask_text(member, "name", "-"));
+			member->name);
 	}
 }
 
-static void print_catch_up(const json_t *answers)
+static void print_catch_up(const struct status_set *answers)
 {
 	char text[CATCH_UP_TEXT_BYTES];
-	const json_t *member;
-	size_t i;
 
-	json_array_foreach(json_object_get(ask_best(answers), CTL_FIELD_MEMBERS), i, member)
-	{
-		if (catch_up_text(json_object_get(member, "catch_up"), text))
-			output_note("%s: catching up, %s", ask_text(member, "name", "-"), text);
+	MEMBER_STATUS_FOREACH (member, answers->best) {
+		if (catch_up_text(member->catch_up, text))
+			output_note("%s: catching up, %s", member->name, text);
 	}
 }
 
@@ -367,10 +320,10 @@ static void print_unreachable(const struct ctl_call *call, const char *socket, c
 }
 
 /* Scripts run `health` regularly, so only `status` prints the notice about authentication. */
-static void print_reasons(const struct ctl_call *call, const json_t *answers, bool all)
+static void print_reasons(const struct ctl_call *call, const struct status_set *answers, bool all)
 {
-	const json_t *answer, *finding, *best = ask_best(answers);
-	const json_t *other = other_cluster(answers);
+	const json_t *finding;
+	const struct node_status *other = other_cluster(answers);
 	json_t *findings = findings_merge(answers);
 	size_t i;
 
@@ -379,15 +332,12 @@ static void print_reasons(const struct ctl_call *call, const json_t *answers, bo
 			"%s: CAIRN-0611 nodes of two clusters responded, with IDs %s and %s\n"
 			"  fix: stop the nodes of the unwanted cluster, and keep clients away from "
 			"it",
-			ask_text(json_object_get(other, CTL_FIELD_NODE), "name", "-"),
-			json_string_value(group(best, CTL_FIELD_CLUSTER, "id")),
-			json_string_value(group(other, CTL_FIELD_CLUSTER, "id")));
-	json_array_foreach((json_t *)answers, i, answer)
-	{
-		const char *text = ask_text(answer, "reason", NULL);
+			other->node.name, answers->best->cluster.id, other->cluster.id);
+	STATUS_SET_FOREACH (answer, answers) {
+		const char *text = answer->unreachable_reason;
 
 		if (text && !all_responded(answers))
-			print_unreachable(call, ask_text(answer, "socket", "?"), text);
+			print_unreachable(call, answer->socket, text);
 	}
 	json_array_foreach(findings, i, finding)
 	{
@@ -399,26 +349,24 @@ static void print_reasons(const struct ctl_call *call, const json_t *answers, bo
 	json_decref(findings);
 }
 
-void status_say_slow(const json_t *answer)
+void status_say_slow(const struct node_status *answer)
 {
 	const json_t *slow;
 	size_t i;
 
-	json_array_foreach(json_object_get(answer, CTL_FIELD_SLOW), i, slow)
+	json_array_foreach(node_status_or_empty(answer)->slow, i, slow)
 	{
 		output_note("%s", ask_text(slow, CTL_FIELD_TEXT, ""));
 	}
 }
 
 /* Returns the capacity as the fullest of the serving nodes reports it, or NULL. */
-static json_t *find_capacity(const json_t *answers)
+static json_t *find_capacity(const struct status_set *answers)
 {
-	json_t *fullest = NULL, *answer;
-	size_t i;
+	json_t *fullest = NULL;
 
-	json_array_foreach((json_t *)answers, i, answer)
-	{
-		json_t *capacity = json_object_get(answer, "capacity");
+	STATUS_SET_FOREACH (answer, answers) {
+		json_t *capacity = answer->capacity;
 
 		if (json_is_object(capacity) &&
 		    (!fullest || ask_number(capacity, "percent") > ask_number(fullest, "percent")))
@@ -427,97 +375,83 @@ static json_t *find_capacity(const json_t *answers)
 	return fullest;
 }
 
-/* A node that has not seen the latest upload overestimates an age. Returns NULL if none knows. */
-static json_t *find_least(const json_t *answers, const char *field)
+/* A node that has not seen the latest upload overestimates both ages. */
+static void find_backup_ages(const struct status_set *answers, uint64_t *ret_loss_s,
+			     uint64_t *ret_age_s)
 {
-	json_t *least = NULL;
-
-	for (size_t i = 0; i < json_array_size(answers); i++) {
-		json_t *age = json_object_get(json_array_get(answers, i), field);
-
-		if (age && (!least || json_integer_value(age) < json_integer_value(least)))
-			least = age;
+	*ret_loss_s = *ret_age_s = STATUS_UNKNOWN;
+	STATUS_SET_FOREACH (answer, answers) {
+		*ret_loss_s = min_u64(*ret_loss_s, answer->backup_loss_s);
+		*ret_age_s = min_u64(*ret_age_s, answer->backup_age_s);
 	}
-	return least;
 }
 
-static uint64_t count_serving(const json_t *answers)
+static uint64_t count_serving(const struct status_set *answers)
 {
 	uint64_t count = 0;
 
 	if (strcmp(status_word(answers), CTL_CLUSTER_NO_QUORUM) == 0)
 		return 0;
 	for (uint64_t node = 0; node < NODES_MAX; node++) {
-		const json_t *own = members_own_status(answers, node);
+		const struct node_status *own = members_own_status(answers, node);
 
-		count += members_state_is(members_at(ask_best(answers), node), CTL_STATE_SERVING) &&
-			 (!own || members_state_is(own, CTL_STATE_SERVING));
+		count += members_state_is(members_at(answers->best, node), CTL_STATE_SERVING) &&
+			 (!own || node_status_is(own, CTL_STATE_SERVING));
 	}
 	return count;
 }
 
-static void print_heading(const json_t *answers, bool wide)
+static void print_heading(const struct status_set *answers, bool wide)
 {
-	const json_t *cluster = json_object_get(ask_best(answers), CTL_FIELD_CLUSTER);
-	const json_t *loss = find_least(answers, BACKUP_LOSS_FIELD);
-	const json_t *age = find_least(answers, CTL_FIELD_BACKUP_AGE);
+	const struct cluster_status *cluster = &node_status_or_empty(answers->best)->cluster;
+	uint64_t loss_s, age_s;
 	char text[32];
 
-	printf(" %s  %s", ask_text(cluster, "name", "-"), status_word(answers));
-	if (cluster)
+	printf(" %s  %s", node_status_text_or(cluster->name, "-"), status_word(answers));
+	if (answers->best)
 		printf("   %s   epoch %" PRIu64 "%s%s, %" PRIu64 " of %" PRIu64
 		       " voters up   %" PRIu64 " of %" PRIu64 " members serving   leader %s",
-		       ask_text(cluster, "engine", "-"), ask_number(cluster, "epoch"),
-		       wide ? "   " : "\n ",
-		       json_is_true(json_object_get(cluster, "quorum")) ? "quorum" : "NO QUORUM",
-		       ask_number(cluster, "voters_heard"), ask_number(cluster, "voters"),
-		       count_serving(answers), ask_number(cluster, "members_wanted"),
-		       ask_text(cluster, "leader_name", "none"));
-	if (cluster && wide)
-		printf(", term %" PRIu64, ask_number(cluster, "term"));
+		       node_status_text_or(cluster->engine, "-"), cluster->epoch,
+		       wide ? "   " : "\n ", cluster->has_quorum ? "quorum" : "NO QUORUM",
+		       cluster->voters_heard, cluster->voters, count_serving(answers),
+		       cluster->members_wanted, node_status_text_or(cluster->leader_name, "none"));
+	if (answers->best && wide)
+		printf(", term %" PRIu64, cluster->term);
 	putchar('\n');
 	if (find_capacity(answers))
 		output_line(" capacity %s", ask_text(find_capacity(answers), CTL_FIELD_TEXT, "-"));
-	if (loss)
-		output_line(" backup lacks the last %" JSON_INTEGER_FORMAT " s of writes",
-			    json_integer_value(loss));
-	else if (age)
-		output_line(" the newest known backup is %s old",
-			    duration_text((uint64_t)json_integer_value(age), text));
+	find_backup_ages(answers, &loss_s, &age_s);
+	if (loss_s != STATUS_UNKNOWN)
+		output_line(" backup lacks the last %" PRIu64 " s of writes", loss_s);
+	else if (age_s != STATUS_UNKNOWN)
+		output_line(" the newest known backup is %s old", duration_text(age_s, text));
 }
 
-static void print_xdp_modes(const json_t *answers)
+static void print_xdp_modes(const struct status_set *answers)
 {
-	const json_t *answer;
-	size_t i;
-
-	json_array_foreach((json_t *)answers, i, answer)
-	{
-		const json_t *port = json_array_get(json_object_get(answer, "ports"), 0);
+	STATUS_SET_FOREACH (answer, answers) {
+		const json_t *port = json_array_get(answer->ports, 0);
 
 		if (ask_text(port, "xdp", NULL))
-			output_line(" %s uses %s in %s mode",
-				    ask_text(json_object_get(answer, CTL_FIELD_NODE), "name", "-"),
+			output_line(" %s uses %s in %s mode", answer->node.name,
 				    ask_text(port, "device", "-"), ask_text(port, "xdp", ""));
 	}
 }
 
 /* Returns a new array of the service addresses. A holder's own report takes precedence. */
-static json_t *merge_addresses(const json_t *answers)
+static json_t *merge_addresses(const struct status_set *answers)
 {
-	json_t *merged = json_object(), *list = json_array(), *answer, *a;
+	json_t *merged = json_object(), *list = json_array(), *a;
 	const char *ip;
-	size_t i, k;
 
-	json_array_foreach((json_t *)answers, i, answer)
-	{
-		json_array_foreach(json_object_get(answer, "addresses"), k, a)
-		{
-			ip = ask_text(a, "address", "");
-			if (!json_is_integer(group(merged, ip, "holder")) ||
-			    json_equal(json_object_get(a, "holder"),
-				       group(answer, CTL_FIELD_NODE, "id")))
-				json_object_set(merged, ip, a);
+	STATUS_SET_FOREACH (answer, answers) {
+		for (size_t i = 0; i < answer->address_count; i++) {
+			const struct address_status *own = &answer->address[i];
+			const json_t *known = json_object_get(merged, own->address);
+
+			if (!json_is_integer(json_object_get(known, "holder")) ||
+			    own->holder == answer->node.id)
+				json_object_set(merged, own->address, own->json);
 		}
 	}
 	json_object_foreach(merged, ip, a)
@@ -528,7 +462,7 @@ static json_t *merge_addresses(const json_t *answers)
 	return list;
 }
 
-static void print_addresses(const json_t *answers)
+static void print_addresses(const struct status_set *answers)
 {
 	json_t *list = merge_addresses(answers), *a;
 	size_t i;
@@ -538,27 +472,34 @@ static void print_addresses(const json_t *answers)
 		output_line(" address %s of %s is on %s", ask_text(a, "address", ""),
 			    ask_text(a, "database", "the gateway"),
 			    json_is_integer(json_object_get(a, "holder"))
-				    ? members_name(ask_best(answers), ask_number(a, "holder"))
+				    ? members_name(answers->best, ask_number(a, "holder"))
 				    : "no node");
 	}
 	json_decref(list);
 }
 
-static json_t *whole_json(const json_t *answers)
+static json_t *optional_json(uint64_t n)
 {
-	json_t *best = ask_best(answers);
-
-	return json_pack(
-		"{s:s, s:O?, s:O?, s:O?, s:O*, s:O*, s:o, s:o, s:o, s:O}", CTL_FIELD_STATE,
-		status_word(answers), CTL_FIELD_CLUSTER, json_object_get(best, CTL_FIELD_CLUSTER),
-		CTL_FIELD_MEMBERS, json_object_get(best, CTL_FIELD_MEMBERS), "capacity",
-		find_capacity(answers), BACKUP_LOSS_FIELD, find_least(answers, BACKUP_LOSS_FIELD),
-		CTL_FIELD_BACKUP_AGE, find_least(answers, CTL_FIELD_BACKUP_AGE), "findings",
-		findings_merge(answers), "addresses", merge_addresses(answers), "read_modes",
-		read_modes_merge(answers), "nodes", answers);
+	return n != STATUS_UNKNOWN ? json_integer((json_int_t)n) : NULL;
 }
 
-static void print_rows(const struct ctl_call *call, const json_t *answers)
+static json_t *whole_json(const struct status_set *answers)
+{
+	const struct node_status *best = node_status_or_empty(answers->best);
+	uint64_t loss_s, age_s;
+
+	find_backup_ages(answers, &loss_s, &age_s);
+	return json_pack("{s:s, s:O?, s:O?, s:O?, s:o*, s:o*, s:o, s:o, s:o, s:o}", CTL_FIELD_STATE,
+			 status_word(answers), CTL_FIELD_CLUSTER, best->cluster.json,
+			 CTL_FIELD_MEMBERS, json_object_get(best->json, CTL_FIELD_MEMBERS),
+			 "capacity", find_capacity(answers), BACKUP_LOSS_FIELD,
+			 optional_json(loss_s), CTL_FIELD_BACKUP_AGE, optional_json(age_s),
+			 "findings", findings_merge(answers), "addresses", merge_addresses(answers),
+			 "read_modes", read_modes_merge(answers), "nodes",
+			 status_set_json(answers));
+}
+
+static void print_rows(const struct ctl_call *call, const struct status_set *answers)
 {
 	bool wide = args_option(call, "wide") != NULL;
 	const char *const *columns = wide ? wide_columns : brief_columns;
@@ -584,13 +525,13 @@ static void print_rows(const struct ctl_call *call, const json_t *answers)
 
 int status_show(const struct ctl_call *call)
 {
-	json_t *sockets, *answers;
-	uint32_t answered;
+	const struct status_set *answers;
+	json_t *sockets;
 	int rc = ask_sockets(call, &sockets);
 
 	if (rc)
 		return rc;
-	answers = ask_all(sockets, CTL_PATH_STATUS, &answered);
+	answers = ask_statuses(sockets);
 	json_decref(sockets);
 	drift_report(answers);
 	if (call->format == CTL_JSON) {
@@ -601,10 +542,10 @@ int status_show(const struct ctl_call *call)
 		rc = output_flush();
 		print_reasons(call, answers, true);
 	}
-	json_decref(answers);
-	if (answered > 0)
-		return rc;
-	return ask_fail_silent(call);
+	if (answers->answered == 0)
+		rc = ask_fail_silent(call);
+	status_set_free(answers);
+	return rc;
 }
 
 static int health_exit(const char *status, bool full)
@@ -620,17 +561,16 @@ static int health_exit(const char *status, bool full)
 }
 
 /* Returns whether a node is unresponsive or not yet a member. */
-static bool is_missing(const json_t *answers, uint32_t answered)
+static bool is_missing(const struct status_set *answers)
 {
-	const json_t *cluster = json_object_get(ask_best(answers), CTL_FIELD_CLUSTER);
+	const struct cluster_status *cluster = &node_status_or_empty(answers->best)->cluster;
 
 	return strcmp(status_word(answers), CTL_CLUSTER_DEGRADED) == 0 ||
-	       (answered < json_array_size(answers) && !all_responded(answers)) ||
-	       json_integer_value(json_object_get(cluster, "members")) <
-		       json_integer_value(json_object_get(cluster, "members_wanted"));
+	       (answers->answered < answers->count && !all_responded(answers)) ||
+	       cluster->members < cluster->members_wanted;
 }
 
-static void print_read_modes(const json_t *answers)
+static void print_read_modes(const struct status_set *answers)
 {
 	json_t *modes = read_modes_merge(answers), *mode;
 	size_t i;
@@ -648,9 +588,9 @@ static void print_read_modes(const json_t *answers)
 int status_health(const struct ctl_call *call)
 {
 	bool full = args_option(call, "full") != NULL;
-	json_t *sockets, *answers = NULL;
+	const struct status_set *answers = NULL;
+	json_t *sockets;
 	uint64_t wait_ns = 0, unsettled_ms = clock_now_ms();
-	uint32_t answered;
 	const char *status;
 	int rc = args_duration(call, "wait", (struct ctl_range) { 0, 3600000000000ull }, &wait_ns);
 
@@ -659,12 +599,12 @@ int status_health(const struct ctl_call *call)
 	if (rc)
 		return rc;
 	for (struct waiter waiter = waiter_start(wait_ns / 1000000, WAITER_BACKOFF);;) {
-		json_decref(answers);
-		answers = ask_all(sockets, CTL_PATH_STATUS, &answered);
+		status_set_free(answers);
+		answers = ask_statuses(sockets);
 		status = status_word(answers);
 		rc = health_exit(status, full);
 		/* Warnings about a node briefly outlast its return. Others need an operator. */
-		if (rc != CTL_EXIT_WARNINGS || is_missing(answers, answered))
+		if (rc != CTL_EXIT_WARNINGS || is_missing(answers))
 			unsettled_ms = clock_now_ms();
 		if (rc == CTL_EXIT_OK || clock_now_ms() >= unsettled_ms + SETTLE_MS ||
 		    !waiter_pause(&waiter))
@@ -682,6 +622,6 @@ int status_health(const struct ctl_call *call)
 		printf("%s\n", status);
 		output_flush();
 	}
-	json_decref(answers);
+	status_set_free(answers);
 	return rc;
 }

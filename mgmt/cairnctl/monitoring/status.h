@@ -8,6 +8,7 @@
 #define CAIRN_MGMT_CAIRNCTL_STATUS_H
 
 #include "mgmt/cli/args.h"
+#include "mgmt/status/status_set.h"
 
 /* Handlers of the command table. */
 int status_show(const struct ctl_call *call);
@@ -17,12 +18,12 @@ int status_health(const struct ctl_call *call);
  * status_word: the cluster status, as the best informed of all answers has it. Where one node alone
  * was asked, and does not do its part, its own state.
  */
-const char *status_word(const json_t *answers);
+const char *status_word(const struct status_set *answers);
 
 /* status_say_slow: notes what one answer calls slow. */
-void status_say_slow(const json_t *answer);
+void status_say_slow(const struct node_status *answer);
 
 /* status_rows: one row per member of the cluster. */
-json_t *status_rows(const json_t *answers);
+json_t *status_rows(const struct status_set *answers);
 
 #endif

@@ -29,8 +29,9 @@ struct top {
 	const struct ctl_call *call;
 	json_t *sockets, *responsive; /* all sockets; those that responded last time */
 	uint64_t all_ms;	      /* when to query all sockets again */
-	json_t *statuses, *overview;  /* overview from the most up-to-date node, or NULL */
-	json_t *samples;	      /* recent samples from that overview */
+	const struct status_set *statuses;
+	json_t *overview; /* from the most up-to-date node, or NULL */
+	json_t *samples;  /* recent samples from that overview */
 	char source[CTL_SOCKET_PATH_MAX + 1];
 	json_t *clients, *keys; /* merged across nodes, busiest first */
 	json_t *remarks;	/* notes about missing data */
@@ -45,26 +46,21 @@ struct top {
 static void query_statuses(struct top *t)
 {
 	uint64_t began_ms = clock_now_ms();
-	uint32_t answered;
-	json_t *status;
-	size_t i;
 
-	json_decref(t->statuses);
-	t->statuses = ask_all(began_ms < t->all_ms ? t->responsive : t->sockets, CTL_PATH_STATUS,
-			      &answered);
-	if (answered < json_array_size(t->statuses) && clock_now_ms() - began_ms > EVERY_MS)
+	status_set_free(t->statuses);
+	t->statuses = ask_statuses(began_ms < t->all_ms ? t->responsive : t->sockets);
+	if (t->statuses->answered < t->statuses->count && clock_now_ms() - began_ms > EVERY_MS)
 		t->all_ms = clock_now_ms() + BACKOFF_MS;
 	json_array_clear(t->responsive);
-	json_array_foreach(t->statuses, i, status)
-	{
-		if (!ask_trouble(status))
-			json_array_append(t->responsive, json_object_get(status, "socket"));
+	STATUS_SET_FOREACH (status, t->statuses) {
+		if (!status->trouble)
+			json_array_append_new(t->responsive, json_string(status->socket));
 	}
 }
 
 static void query_overview(struct top *t)
 {
-	const char *best = ask_text(ask_best(t->statuses), "socket", NULL);
+	const char *best = t->statuses->best ? t->statuses->best->socket : NULL;
 	json_t *sockets, *answers;
 	uint32_t answered;
 	char path[64];
@@ -123,7 +119,7 @@ static void query_busiest(struct top *t)
 {
 	uint32_t answered;
 	json_t *answers = ask_all(t->responsive, CTL_PATH_TOP, &answered), *answer, *row;
-	size_t members = json_array_size(json_object_get(ask_best(t->statuses), CTL_FIELD_MEMBERS));
+	size_t members = node_status_or_empty(t->statuses->best)->member_count;
 	size_t i, k;
 
 	json_array_clear(t->clients);
@@ -167,12 +163,16 @@ static json_t *count_cell(const json_t *object, const char *name)
 				      : NULL;
 }
 
-static json_t *time_cell(const json_t *object, const char *name)
+static json_t *duration_cell(uint64_t us)
 {
-	uint64_t us = ask_number(object, name);
 	char text[DISPLAY_BYTES];
 
-	return us == 0 ? NULL : json_string(display_time(us, text));
+	return us == 0 || us == STATUS_UNKNOWN ? NULL : json_string(display_time(us, text));
+}
+
+static json_t *time_cell(const json_t *object, const char *name)
+{
+	return duration_cell(ask_number(object, name));
 }
 
 static void print_table(const struct top *t, const char *const *columns, json_t *rows)
@@ -182,30 +182,27 @@ static void print_table(const struct top *t, const char *const *columns, json_t 
 	json_decref(rows);
 }
 
-static void print_nodes(const struct top *t, const json_t *members)
+static void print_nodes(const struct top *t)
 {
 	static const char *const columns[] = { "NODE", "ROLE", "STATE",	  "WRITES/S",
 					       "P50",  "P99",  "READS/S", "READ_P99",
 					       "DISK", "RTT",  NULL };
-	json_t *rows = json_array(), *m;
-	size_t i;
+	json_t *rows = json_array();
 
-	json_array_foreach((json_t *)members, i, m)
-	{
-		const json_t *load = json_object_get(m, "load");
-		bool leads = json_is_true(json_object_get(m, "leader"));
+	MEMBER_STATUS_FOREACH (m, t->statuses->best) {
+		const json_t *load = m->load;
 
 		json_array_append_new(
 			rows,
 			json_pack("{s:s, s:s+, s:s, s:o?, s:o?, s:o?, s:o?, s:o?, s:o?, s:o?}",
-				  "NODE", ask_text(m, "name", "?"), "ROLE", members_display_role(m),
-				  leads ? "*" : "", "STATE", members_display_state(m), "WRITES/S",
-				  count_cell(load, "writes_s"), "P50",
+				  "NODE", m->name, "ROLE", members_display_role(m),
+				  m->is_leader ? "*" : "", "STATE", members_display_state(m),
+				  "WRITES/S", count_cell(load, "writes_s"), "P50",
 				  time_cell(load, "write_p50_us"), "P99",
 				  time_cell(load, "write_p99_us"), "READS/S",
 				  count_cell(load, "reads_s"), "READ_P99",
 				  time_cell(load, "read_p99_us"), "DISK",
-				  time_cell(load, "disk_us"), "RTT", time_cell(m, "rtt_us")));
+				  time_cell(load, "disk_us"), "RTT", duration_cell(m->rtt_us)));
 	}
 	print_table(t, columns, rows);
 }
@@ -307,16 +304,15 @@ static size_t screen_lines(void)
 
 static void print_screen(const struct top *t)
 {
-	const json_t *best = ask_best(t->statuses),
-		     *members = json_object_get(best, CTL_FIELD_MEMBERS);
-	size_t used = 12 + json_array_size(members), lines;
+	const struct node_status *best = node_status_or_empty(t->statuses->best);
+	size_t used = 12 + best->member_count, lines;
 
 	printf("%s  ", status_word(t->statuses));
-	put_line("", ask_text(json_object_get(best, CTL_FIELD_CLUSTER), "name", ""));
-	used += print_texts(json_object_get(best, CTL_FIELD_SLOW), "slow: ", NODES_MAX);
-	used += print_texts(json_object_get(best, CTL_FIELD_WARNINGS), "warning: ", NODES_MAX);
+	put_line("", best->cluster.name);
+	used += print_texts(best->slow, "slow: ", NODES_MAX);
+	used += print_texts(best->warnings, "warning: ", NODES_MAX);
 	used += print_texts(t->remarks, "note: ", NODES_MAX);
-	print_nodes(t, members);
+	print_nodes(t);
 	print_curve(t, "writes/s", "writes_s");
 	print_curve(t, "write p99", "write_p99_us");
 	print_curve(t, "reads/s", "reads_s");
@@ -333,12 +329,12 @@ static void print_screen(const struct top *t)
 
 static void print_json(const struct top *t)
 {
-	const json_t *best = ask_best(t->statuses);
-	json_t *o = json_pack("{s:s, s:s, s:O?, s:O?, s:O, s:O, s:O}", CTL_FIELD_SCHEMA,
-			      "cairn.top/1", CTL_FIELD_STATE, status_word(t->statuses),
-			      CTL_FIELD_MEMBERS, json_object_get(best, CTL_FIELD_MEMBERS),
-			      CTL_FIELD_SLOW, json_object_get(best, CTL_FIELD_SLOW), "programs",
-			      t->clients, "keys", t->keys, "notes", t->remarks);
+	const struct node_status *best = node_status_or_empty(t->statuses->best);
+	json_t *o =
+		json_pack("{s:s, s:s, s:O?, s:O?, s:O, s:O, s:O}", CTL_FIELD_SCHEMA, "cairn.top/1",
+			  CTL_FIELD_STATE, status_word(t->statuses), CTL_FIELD_MEMBERS,
+			  json_object_get(best->json, CTL_FIELD_MEMBERS), CTL_FIELD_SLOW,
+			  best->slow, "programs", t->clients, "keys", t->keys, "notes", t->remarks);
 
 	json_dumpf(o, stdout, JSON_COMPACT | JSON_ENSURE_ASCII);
 	putchar('\n');
@@ -389,7 +385,8 @@ int top_show(const struct ctl_call *call)
 		clock_sleep_ms(due_ms - min_u64(clock_now_ms(), due_ms));
 		rc = refresh(&t, in_place && !args_option(call, "count"));
 	}
-	json_decref(json_pack("[o, o, o?, o?, o, o, o, o]", t.sockets, t.responsive, t.statuses,
-			      t.overview, t.samples, t.clients, t.keys, t.remarks));
+	status_set_free(t.statuses);
+	json_decref(json_pack("[o, o, o?, o, o, o, o]", t.sockets, t.responsive, t.overview,
+			      t.samples, t.clients, t.keys, t.remarks));
 	return rc;
 }

@@ -28,7 +28,7 @@
 
 struct trace {
 	const json_t *response[NODES_MAX]; /* each node's response, or NULL */
-	const json_t *best;		   /* cluster status at the end, or NULL */
+	const struct node_status *best;	   /* cluster status at the end, or NULL */
 	enum slow_cause slow[NODES_MAX];
 	size_t next[NODES_MAX]; /* index of each node's next unprocessed request */
 };
@@ -306,26 +306,22 @@ static json_t *commonest(const json_t *requests)
 
 static void report_gaps(const struct trace *t)
 {
-	const json_t *member;
-	size_t i;
-
-	json_array_foreach(json_object_get(t->best, CTL_FIELD_MEMBERS), i, member)
-	{
-		const json_t *response = t->response[members_number(member) % NODES_MAX];
+	MEMBER_STATUS_FOREACH (member, t->best) {
+		const json_t *response = t->response[member->node % NODES_MAX];
 
 		if (!response)
 			output_note("%s was not traced; use --hosts to include other machines",
-				    ask_text(member, "name", "?"));
+				    member->name);
 		else if (json_is_true(json_object_get(response, "restarted")))
 			output_note(
 				"the dataplane of %s exited during the trace; its in-flight "
 				"requests are missing",
-				ask_text(member, "name", "?"));
+				member->name);
 		else if (ask_number(response, "seen_permille") < 990)
 			output_note(
 				"%s was too busy for a full trace: %u%% of request frames were "
 				"captured",
-				ask_text(member, "name", "?"),
+				member->name,
 				(unsigned)(ask_number(response, "seen_permille") / 10));
 	}
 }
@@ -373,7 +369,7 @@ static void index_responses(struct trace *t, const json_t *answers)
 
 	json_array_foreach((json_t *)answers, i, one)
 		t->response[ask_number(one, CTL_FIELD_NODE) % NODES_MAX] = one;
-	json_array_foreach(json_object_get(t->best, CTL_FIELD_SLOW), i, one)
+	json_array_foreach(node_status_or_empty(t->best)->slow, i, one)
 	{
 		for (enum slow_cause cause = SLOW_DISK; cause < SLOW_CAUSES; cause++)
 			if (strcmp(ask_text(one, "cause", ""), slow_cause_name(cause)) == 0)
@@ -384,10 +380,9 @@ static void index_responses(struct trace *t, const json_t *answers)
 int trace_show(const struct ctl_call *call)
 {
 	uint64_t for_ns = FOR_NS, shown = SHOWN;
-	json_t *sockets, *answers, *statuses;
+	json_t *sockets, *answers;
 	struct trace t = { 0 };
 	char path[PATH_BYTES];
-	uint32_t answered;
 	int rc = read_options(call, &for_ns, path);
 
 	if (!rc)
@@ -397,17 +392,18 @@ int trace_show(const struct ctl_call *call)
 	if (rc)
 		return rc;
 	answers = capture(sockets, path, for_ns);
-	statuses = ask_all(sockets, CTL_PATH_STATUS, &answered);
-	t.best = ask_best(statuses);
+	const struct status_set *statuses = ask_statuses(sockets);
+
+	t.best = statuses->best;
 	index_responses(&t, answers);
 	if (json_array_size(answers) > 0)
 		rc = report(call, &t, shown);
-	else if (answered == 0)
+	else if (statuses->answered == 0)
 		rc = ask_fail_silent(call);
 	else
 		rc = output_fail(CTL_EXIT_FAILED, ERROR_TRACE_FAILED, "see the lines above",
 				 "no node was traced");
-	json_decref(statuses);
+	status_set_free(statuses);
 	json_decref(answers);
 	json_decref(sockets);
 	return rc;

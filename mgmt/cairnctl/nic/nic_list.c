@@ -20,19 +20,14 @@ static json_t *number_or_null(int64_t n, bool known)
 }
 
 /* The node whose [net] device is this port, in any of its names; NULL: none that runs here. */
-static const char *node_at(const json_t *answers, const struct nic *nic)
+static const char *node_at(const struct status_set *answers, const struct nic *nic)
 {
-	const json_t *answer;
-	size_t i;
-
-	json_array_foreach((json_t *)answers, i, answer)
-	{
-		const json_t *dataplane = json_object_get(answer, CTL_FIELD_DATAPLANE);
-		const char *name = strchr(ask_text(dataplane, "device", ":"), ':');
+	STATUS_SET_FOREACH (answer, answers) {
+		const char *name = strchr(answer->dataplane.device, ':');
 
 		if (name && name[1] &&
 		    (strcmp(name + 1, nic->address) == 0 || strcmp(name + 1, nic->interface) == 0))
-			return ask_text(json_object_get(answer, CTL_FIELD_NODE), "name", "?");
+			return answer->node.name;
 	}
 	return NULL;
 }
@@ -101,10 +96,9 @@ int nic_list_list(const struct ctl_call *call)
 					       "USED", "MISSING", NULL };
 	struct nic *nics = calloc(NIC_PORTS_MAX, sizeof(*nics));
 	json_t *sockets = ask_host_sockets(), *rows = json_array();
-	uint32_t answered;
 
 	must(nics != NULL && rows != NULL);
-	json_t *answers = ask_all(sockets, CTL_PATH_STATUS, &answered);
+	const struct status_set *answers = ask_statuses(sockets);
 	uint32_t count = nic_scan("", nics);
 
 	for (uint32_t i = 0; i < count; i++) {
@@ -124,7 +118,7 @@ int nic_list_list(const struct ctl_call *call)
 			advise(&nics[i], node_at(answers, &nics[i]) != NULL);
 	}
 	json_decref(rows);
-	json_decref(answers);
+	status_set_free(answers);
 	json_decref(sockets);
 	free(nics);
 	return rc;

@@ -26,12 +26,11 @@ static int print_table(const struct ctl_call *call, const json_t *ports)
 	return output_flush();
 }
 
-static void add_ports(json_t *ports, const json_t *answer)
+static void add_ports(json_t *ports, const struct node_status *answer)
 {
-	const char *name = ask_text(json_object_get(answer, CTL_FIELD_NODE), "name",
-				    ask_text(answer, "socket", "?"));
-	const char *trouble = ask_trouble(answer);
-	json_t *own = json_object_get(answer, "ports");
+	const char *name = node_status_text_or(answer->node.name, answer->socket);
+	const char *trouble = answer->trouble;
+	json_t *own = answer->ports;
 
 	if (json_array_size(own) == 0)
 		output_note("%s: %s", name, trouble ? trouble : "the dataplane is not running");
@@ -42,24 +41,24 @@ static void add_ports(json_t *ports, const json_t *answer)
 
 int nic_status(const struct ctl_call *call)
 {
-	json_t *sockets, *answers, *ports;
-	uint32_t answered;
+	json_t *sockets;
 	int rc = ask_sockets(call, &sockets);
 
 	if (rc)
 		return rc;
-	answers = ask_all(sockets, CTL_PATH_STATUS, &answered);
-	ports = json_array();
-	for (size_t i = 0; i < json_array_size(answers); i++)
-		add_ports(ports, json_array_get(answers, i));
-	if (answered == 0)
+	const struct status_set *answers = ask_statuses(sockets);
+	json_t *ports = json_array();
+
+	STATUS_SET_FOREACH (answer, answers)
+		add_ports(ports, answer);
+	if (answers->answered == 0)
 		rc = ask_fail_silent(call);
 	else if (call->format == CTL_JSON)
 		rc = output_json("cairn.ports/1", json_pack("{s:O}", "ports", ports));
 	else
 		rc = print_table(call, ports);
 	json_decref(ports);
-	json_decref(answers);
+	status_set_free(answers);
 	json_decref(sockets);
 	return rc;
 }

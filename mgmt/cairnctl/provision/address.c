@@ -25,8 +25,8 @@ struct move {
 	const char *node, *ip;
 	json_t *context; /* or NULL */
 	const char *host;
-	json_t *status;	 /* the node's own */
-	json_t *members; /* the best informed node's status */
+	const struct node_status *status;  /* the node's own */
+	const struct node_status *members; /* the best informed node's status */
 };
 
 static const char *without_prefix(const char *address)
@@ -47,7 +47,7 @@ static const char *moved_host(const struct move *m, const char *host)
 		return host;
 	/* After an interruption, the endpoints may have the new address already. */
 	if (!strstr(pool_text(",%s", endpoints), pool_text(",%s:", machine)) &&
-	    !ask_trouble(context_query(host)))
+	    !context_query(host)->trouble)
 		return host;
 	return pool_text("%.*s%s", (int)(machine - host), host, m->ip);
 }
@@ -57,7 +57,7 @@ static int find_node(struct move *m)
 {
 	static const struct ctl_option hosts_option = { .name = "hosts", .value = "LIST" };
 	static const struct ctl_option node_option = { .name = "node", .value = "NODE" };
-	json_t *statuses = pool_keep(json_array());
+	struct status_set *statuses = pool_keep_statuses(status_set_new());
 	const json_t *known = m->context; /* identifies the cluster */
 	struct fleet_host hosts[NODES_MAX];
 	const char *list = "";
@@ -66,7 +66,7 @@ static int find_node(struct move *m)
 
 	for (size_t i = m->call.argument_count > 2 ? 0 : 1; !rc && i <= count; i++) {
 		const char *host = i ? moved_host(m, hosts[i - 1].name) : m->call.argument[2];
-		json_t *status = context_query(host);
+		const struct node_status *status = context_query(host);
 		bool is_node = config_rollout_is_node(status, m->node);
 
 		/* A mistyped address may lead to another cluster's node of the same name. */
@@ -75,20 +75,20 @@ static int find_node(struct move *m)
 					   "check the address and the hosts",
 					   "%s belongs to another cluster; nothing was changed",
 					   host);
-		if (!known && context_cluster_of(status)[0])
-			known = context_new("", context_cluster_of(status));
-		if (ask_trouble(status))
-			output_note("%s: %s", host, ask_trouble(status));
-		if (ask_trouble(status) || (is_node && m->host))
+		if (!known && status->cluster.id[0])
+			known = context_new("", status->cluster.id);
+		if (status->trouble)
+			output_note("%s: %s", host, status->trouble);
+		if (status->trouble || (is_node && m->host))
 			continue;
 		if (is_node) {
 			m->host = host;
 			m->status = status;
 		}
-		json_array_append(statuses, status);
+		status_set_add(statuses, status);
 		list = pool_text("%s%s%s", list, list[0] ? "," : "", host);
 	}
-	m->members = ask_best(statuses);
+	m->members = statuses->best;
 	if (!rc && m->members && !members_find(m->members, m->node))
 		return members_fail(m->members, m->node);
 	if (!rc && !m->host)
@@ -136,21 +136,19 @@ static int change_settings(const struct move *m)
 static int await_move(struct move *m, uint64_t wait_ms)
 {
 	for (struct waiter waiter = waiter_start(wait_ms, POLL_MS);;) {
-		const json_t *status = context_query(m->host);
-		const json_t *member = members_find(status, m->node);
+		const struct node_status *status = context_query(m->host);
+		const struct member_status *member = members_find(status, m->node);
 
-		if (members_have_quorum(status) &&
-		    strcmp(ask_text(member, "address", ""), m->ip) == 0) {
+		if (members_have_quorum(status) && member && strcmp(member->address, m->ip) == 0) {
 			output_note("%s is at %s; update the endpoints of its clients", m->node,
 				    m->ip);
-			publish_hosts(
-				&(struct fleet_host) { .name = m->host,
-						       .node = (uint32_t)members_number(member) },
-				1);
+			publish_hosts(&(struct fleet_host) { .name = m->host,
+							     .node = (uint32_t)member->node },
+				      1);
 			return m->context ? context_update(m->context, m->host, status)
 					  : CTL_EXIT_OK;
 		}
-		if (strcmp(ask_text(status, CTL_FIELD_STATE, ""), CTL_STATE_STOPPED) == 0)
+		if (node_status_is(status, CTL_STATE_STOPPED))
 			return output_fail(
 				CTL_EXIT_FAILED, ERROR_NODES_NOT_IN_SERVICE,
 				pool_text("run 'cairnctl node start %s', then repeat this command",
@@ -183,11 +181,10 @@ int provision_address(const struct ctl_call *call)
 				   "'%s' is not an IPv4 address", call->argument[1]);
 	if (!rc)
 		rc = find_node(&m);
+	uint64_t id = member_status_or_empty(members_find(m.members, m.node))->node;
+
 	if (!rc)
-		rc = admit_address(m.members,
-				   1u << members_number(members_find(m.members, m.node)) %
-						   NODES_MAX,
-				   m.ip, "choose another address");
+		rc = admit_address(m.members, 1u << id % NODES_MAX, m.ip, "choose another address");
 	if (!rc)
 		rc = change_settings(&m);
 	return rc || args_option(call, "dry-run") ? rc : await_move(&m, wait_ms);

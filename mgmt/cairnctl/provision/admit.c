@@ -26,13 +26,13 @@ int admit_device(const struct fleet_host *host, const char *device)
 	return CTL_EXIT_OK;
 }
 
-int admit_address(const json_t *status, uint32_t exempt, const char *ip, const char *fix)
+int admit_address(const struct node_status *status, uint32_t exempt, const char *ip,
+		  const char *fix)
 {
 	for (uint32_t node = 0; node < NODES_MAX; node++) {
-		const json_t *member = members_at(status, node);
+		const struct member_status *member = members_at(status, node);
 
-		if (!(exempt >> node & 1) && member &&
-		    strcmp(ask_text(member, "address", ""), ip) == 0)
+		if (!(exempt >> node & 1) && member && strcmp(member->address, ip) == 0)
 			return output_fail(
 				CTL_EXIT_CONFLICT, ERROR_COMMAND_EXISTS, fix,
 				"node %u already has the address %s; nothing was changed", node,

@@ -280,7 +280,7 @@ static void complete_context(const struct create *c, json_t *report)
 
 		if (hosts_run(c->hosts[i].name, (const char *[]) { "api", CTL_PATH_STATUS, NULL },
 			      &status) == CTL_EXIT_OK)
-			context_learn(context, c->hosts[i].name, pool_json(&status));
+			context_learn(context, c->hosts[i].name, pool_status(pool_json(&status)));
 	}
 	if (!context_is_valid(context) ||
 	    (credential && context_save_credential(context, credential) != CTL_EXIT_OK))

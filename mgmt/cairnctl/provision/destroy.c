@@ -52,34 +52,30 @@ static int add_host(struct destroy *d, const json_t *entry)
 /* A member that is missing from the context would keep all the data. */
 static int check_complete(const struct destroy *d)
 {
-	const json_t *member;
-	size_t i;
-
 	for (size_t h = 0; h < d->count && !d->force; h++) {
-		const json_t *status = context_query(d->hosts[h].name);
+		const struct node_status *status = context_query(d->hosts[h].name);
 
-		json_array_foreach(json_object_get(status, CTL_FIELD_MEMBERS), i, member)
-		{
-			if (context_node(d->context, ask_text(member, "name", "")))
+		MEMBER_STATUS_FOREACH (member, status) {
+			if (context_node(d->context, member->name))
 				continue;
 			return output_fail(
 				CTL_EXIT_CONFLICT, ERROR_DESTROY_REFUSED,
 				pool_text("run cairnctl context set %s HOST, or pass --force",
 					  d->name),
 				"the context has no host for %s at %s; nothing was changed",
-				ask_text(member, "name", "?"), ask_text(member, "address", "?"));
+				member->name, member->address);
 		}
 	}
 	return CTL_EXIT_OK;
 }
 
-static json_t *ask_hosts(const void *destroy)
+static struct status_set *ask_hosts(const void *destroy)
 {
 	const struct destroy *d = destroy;
-	json_t *answers = json_array();
+	struct status_set *answers = status_set_new();
 
 	for (size_t h = 0; h < d->count; h++)
-		json_array_append(answers, context_query(d->hosts[h].name));
+		status_set_add(answers, context_query(d->hosts[h].name));
 	return answers;
 }
 
@@ -90,10 +86,9 @@ static void refresh(json_t *context)
 
 	for (size_t i = 0; i < json_array_size(nodes); i++) {
 		const char *host = pool_text("%s", ask_text(json_array_get(nodes, i), "host", ""));
-		const json_t *status = context_query(host);
+		const struct node_status *status = context_query(host);
 
-		if (!context_is_foreign(context, status) &&
-		    json_is_true(json_object_get(status, CTL_FIELD_HEALTHY))) {
+		if (!context_is_foreign(context, status) && status->is_healthy) {
 			(void)context_update(context, host, status);
 			return;
 		}
@@ -128,8 +123,8 @@ int provision_destroy(const struct ctl_call *call)
 		d.list = pool_text("%s\nthis is not the current context, which is '%s'", d.list,
 				   context_current());
 	if (!rc)
-		rc = change_confirm(
-			call, pool_keep(json_pack("{s:{s:s}}", CTL_FIELD_CLUSTER, "name", d.name)),
+		rc = change_confirm_name(
+			call, d.name,
 			pool_text("all data of cluster %s will be deleted permanently%s", d.cluster,
 				  d.list));
 	if (!rc)

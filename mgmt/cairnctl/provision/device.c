@@ -27,7 +27,7 @@ struct move {
 	const struct ctl_call *call;
 	struct fleet_host hosts[NODES_MAX]; /* those that change, in the order of their IDs */
 	size_t count;
-	json_t *status;
+	const struct node_status *status;
 	json_t *overrides; /* of --set */
 	json_t *changes;   /* an object for each node ID */
 	uint64_t wait_ms;
@@ -45,37 +45,34 @@ static int find_hosts(struct move *m)
 	const char *only = args_option(m->call, "node"), *by_node[NODES_MAX] = { 0 };
 	bool may_be_down = is_rescue(m->call);
 	const json_t *known = context_in_use();
-	json_t *statuses = pool_keep(json_array());
+	struct status_set *statuses = pool_keep_statuses(status_set_new());
 	struct fleet_host all[NODES_MAX];
 	size_t count;
 	int rc = fleet_of_option(m->call, all, &count);
 
 	for (const struct fleet_host *h = all; !rc && h < all + count; h++) {
-		json_t *status = context_query(h->name);
+		const struct node_status *status = context_query(h->name);
 
 		if (context_is_foreign(known, status))
 			return output_fail(
 				CTL_EXIT_CONFLICT, ERROR_CONTEXT_UNREACHABLE, "check the hosts",
 				"%s belongs to another cluster; nothing was changed", h->name);
-		if (!known && context_cluster_of(status)[0])
-			known = context_new("", context_cluster_of(status));
-		if (ask_trouble(status))
-			output_note("%s: %s", h->name, ask_trouble(status));
+		if (!known && status->cluster.id[0])
+			known = context_new("", status->cluster.id);
+		if (status->trouble)
+			output_note("%s: %s", h->name, status->trouble);
 		else if (!only || config_rollout_is_node(status, only))
-			by_node[ask_node_id(status) % NODES_MAX] =
-				may_be_down || json_is_true(
-						       json_object_get(status, CTL_FIELD_HEALTHY))
-					? h->name
-					: NULL;
-		json_array_append(statuses, status);
+			by_node[status->node.id % NODES_MAX] =
+				may_be_down || status->is_healthy ? h->name : NULL;
+		status_set_add(statuses, status);
 	}
-	m->status = ask_best(statuses);
+	m->status = statuses->best;
 	if (rc || !m->status)
 		return rc ? rc : ask_fail_silent(m->call);
 	if (only && !members_find(m->status, only))
 		return members_fail(m->status, only);
 	for (uint32_t n = 0; n < NODES_MAX; n++) {
-		const json_t *member = members_at(m->status, n);
+		const struct member_status *member = members_at(m->status, n);
 
 		json_array_append_new(m->changes, json_object());
 		if (!member || (only && member != members_find(m->status, only)))
@@ -175,8 +172,7 @@ static int plan_host(struct move *m, struct fleet_host *h, const char *address)
 	const struct fleet_host old = *h;
 
 	json_object_update(h->settings, m->overrides);
-	rc = network_choose_moving(h, m->call->argument[0], address,
-				   json_object_get(m->status, CTL_FIELD_MEMBERS));
+	rc = network_choose_moving(h, m->call->argument[0], address, m->status);
 	if (!rc)
 		list_changes(m, h,
 			     strcmp(old.device, h->device) != 0 ||
@@ -229,17 +225,19 @@ static int show_plan(struct move *m)
 					   : output_flush();
 }
 
-static bool has_addresses(const struct move *m, const json_t *status)
+static bool has_addresses(const struct move *m, const struct node_status *status)
 {
 	for (const struct fleet_host *h = m->hosts; h < m->hosts + m->count; h++)
-		if (strcmp(ask_text(members_at(status, h->node), "address", ""), plan_ip(h)) != 0)
+		if (strcmp(member_status_or_empty(members_at(status, h->node))->address,
+			   plan_ip(h)) != 0)
 			return false;
 	return true;
 }
 
 static int await_addresses(const struct move *m)
 {
-	json_t *context = context_in_use(), *status;
+	json_t *context = context_in_use();
+	const struct node_status *status;
 	struct waiter waiter = waiter_start(m->wait_ms, POLL_MS);
 
 	while (!has_addresses(m, status = context_query(m->hosts->name)))

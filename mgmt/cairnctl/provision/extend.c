@@ -42,9 +42,9 @@ struct extend {
 	const struct ctl_call *call;
 	struct fleet_host model; /* an existing node, whose settings the new one copies */
 	struct fleet_host host;
-	json_t *status;	   /* the model's latest */
-	json_t *overrides; /* from --set */
-	const char *old;   /* the node to replace, as the user named it, or NULL */
+	const struct node_status *status; /* the model's latest */
+	json_t *overrides;		  /* from --set */
+	const char *old;		  /* the node to replace, as the user named it, or NULL */
 	uint64_t old_node; /* NODES_MAX if there is none, or if it has been removed */
 	uint64_t wait_ms;
 	bool renews;
@@ -52,22 +52,17 @@ struct extend {
 	json_t *files;	    /* that go with the configuration */
 };
 
-static json_t *query_status(const struct fleet_host *host)
+static const struct node_status *query_status(const struct fleet_host *host)
 {
 	struct process c = { 0 };
 
 	if (hosts_run(host->name, (const char *[]) { "api", CTL_PATH_STATUS, NULL }, &c) !=
 	    CTL_EXIT_OK)
-		return pool_keep(json_pack("{s:s}", "reason", c.errors));
-	return pool_json(&c);
+		return pool_status(pool_keep(json_pack("{s:s}", "reason", c.errors)));
+	return pool_status(pool_json(&c));
 }
 
-static const char *cluster_text(const json_t *status, const char *name)
-{
-	return ask_text(json_object_get(status, CTL_FIELD_CLUSTER), name, "");
-}
-
-static const json_t *member_of(const struct extend *e, uint64_t node)
+static const struct member_status *member_of(const struct extend *e, uint64_t node)
 {
 	return node < NODES_MAX ? members_at(e->status, node) : NULL;
 }
@@ -77,13 +72,13 @@ static const json_t *member_of(const struct extend *e, uint64_t node)
 /* Returns why the node that reported e->status cannot be the model, or NULL. */
 static const char *unsuitable(const struct extend *e)
 {
-	uint64_t node = ask_node_id(e->status);
+	uint64_t node = e->status->node.id;
 
-	if (ask_trouble(e->status))
-		return ask_trouble(e->status);
+	if (e->status->trouble)
+		return e->status->trouble;
 	if (!members_have_quorum(e->status))
 		return "it cannot reach a majority";
-	if (strcmp(ask_text(member_of(e, node), "role", ""), "witness") == 0)
+	if (member_status_or_empty(member_of(e, node))->is_witness)
 		return "it is a witness";
 	if (e->old && members_find(e->status, e->old) == member_of(e, node))
 		return "it is the node to replace";
@@ -123,19 +118,19 @@ static int find_model(struct extend *e)
 /* Refuses a host that could not do everything that the other nodes do. */
 static int check_software(const struct extend *e)
 {
-	if (fleet_is_older(&e->host, cluster_text(e->status, "version")))
+	if (fleet_is_older(&e->host, e->status->cluster.version))
 		return output_fail(
 			CTL_EXIT_CONFLICT, ERROR_NODE_NOT_ADMITTED, "upgrade Cairn on that machine",
 			"%s has release %s, but the cluster needs %s; nothing was changed",
 			fleet_name(&e->host), ask_text(e->host.facts, "version", "?"),
-			cluster_text(e->status, "version"));
+			e->status->cluster.version);
 	if (!e->host.witness && json_object_get(e->files, BACKUP_SCHEDULE_FILE) &&
 	    json_is_false(json_object_get(e->host.facts, "has_backup_tools")))
 		return output_fail(CTL_EXIT_CONFLICT, ERROR_NODE_NOT_ADMITTED,
 				   "install age and rclone there, as on the other nodes",
 				   "%s could not take the scheduled backups; nothing was changed",
 				   fleet_name(&e->host));
-	if (e->host.witness || json_array_size(json_object_get(e->status, CTL_FIELD_HOSTED)) == 0 ||
+	if (e->host.witness || json_array_size(e->status->hosted) == 0 ||
 	    !json_is_false(json_object_get(e->host.facts, "has_server")) ||
 	    plan_text(e->host.settings, "hosted.server", "")[0])
 		return CTL_EXIT_OK;
@@ -151,7 +146,7 @@ static int configure(struct extend *e)
 	const char *path = args_option(e->call, "certificate");
 	const struct certificate_paths paths = { .certificate = path };
 	struct certificate_files own;
-	uint64_t shards = ask_number(json_object_get(e->status, CTL_FIELD_SHARDS), "count");
+	uint64_t shards = e->status->shard_count;
 	json_t *settings;
 	int rc = fleet_files(&e->model, &e->files);
 
@@ -165,7 +160,7 @@ static int configure(struct extend *e)
 		rc = inherit_settings(&e->model, &e->host, e->overrides, e->files, &settings);
 	if (rc)
 		return rc;
-	plan_set_text(settings, "cluster.engine", cluster_text(e->status, "engine"));
+	plan_set_text(settings, "cluster.engine", e->status->cluster.engine);
 	json_object_set_new(settings, "cluster.shards", json_sprintf("%" PRIu64, shards));
 	rc = plan_configure(&e->host, settings, NULL, 0, &e->config);
 	return rc ? rc : check_software(e);
@@ -173,27 +168,27 @@ static int configure(struct extend *e)
 
 /* ---- the plan -------------------------------------------------------------------------------- */
 
-static bool has_new_address(const struct extend *e, const json_t *member)
+static bool has_new_address(const struct extend *e, const struct member_status *member)
 {
-	return member && strcmp(ask_text(member, "address", ""), plan_ip(&e->host)) == 0;
+	return member && strcmp(member->address, plan_ip(&e->host)) == 0;
 }
 
-static bool has_new_name(const struct extend *e, const json_t *member)
+static bool has_new_name(const struct extend *e, const struct member_status *member)
 {
-	return strcmp(ask_text(member, "name", ""), plan_node_name(&e->host)) == 0;
+	return strcmp(member_status_or_empty(member)->name, plan_node_name(&e->host)) == 0;
 }
 
 /* A lost node that has the new node's address is removed before the new node is added. */
-static bool is_removed_first(const struct extend *e, const json_t *member)
+static bool is_removed_first(const struct extend *e, const struct member_status *member)
 {
 	return member == member_of(e, e->old_node) && has_new_address(e, member) &&
-	       !json_is_true(json_object_get(member, "heard"));
+	       !member->is_heard;
 }
 
 static void choose_name(struct extend *e)
 {
 	const char *name = plan_name_after(&e->host);
-	const json_t *other = name ? members_find(e->status, name) : NULL;
+	const struct member_status *other = name ? members_find(e->status, name) : NULL;
 
 	if (other && !is_removed_first(e, other))
 		name = pool_text("%.*s-%u", CONFIG_NAME_BYTES - 3, name, e->host.node);
@@ -204,7 +199,7 @@ static void choose_name(struct extend *e)
 static uint64_t find_conflict(const struct extend *e)
 {
 	for (uint64_t node = 0; node < NODES_MAX; node++) {
-		const json_t *member = member_of(e, node);
+		const struct member_status *member = member_of(e, node);
 
 		if (node != e->host.node && !is_removed_first(e, member) &&
 		    (has_new_name(e, member) || has_new_address(e, member)))
@@ -236,12 +231,12 @@ static int check_conflicts(const struct extend *e)
 static bool has_earlier_plan(const struct extend *e)
 {
 	return json_is_true(json_object_get(e->host.facts, "join")) &&
-	       strcmp(ask_text(e->host.facts, "cluster", ""), cluster_text(e->status, "id")) == 0;
+	       strcmp(ask_text(e->host.facts, "cluster", ""), e->status->cluster.id) == 0;
 }
 
 static bool replaces_witness(const struct extend *e)
 {
-	return strcmp(ask_text(member_of(e, e->old_node), "role", ""), "witness") == 0;
+	return member_status_or_empty(member_of(e, e->old_node))->is_witness;
 }
 
 static const char *purpose_of(const struct extend *e)
@@ -257,8 +252,7 @@ static const char *purpose_of(const struct extend *e)
 static bool are_all_heard(const struct extend *e)
 {
 	for (uint64_t node = 0; node < NODES_MAX; node++)
-		if (node != e->host.node && member_of(e, node) &&
-		    !json_is_true(json_object_get(member_of(e, node), "heard")))
+		if (node != e->host.node && member_of(e, node) && !member_of(e, node)->is_heard)
 			return false;
 	return true;
 }
@@ -316,8 +310,7 @@ static int make_plan(struct extend *e)
 				   "the cluster already has the maximum of %u nodes", NODES_MAX);
 	if (!removed)
 		e->host.witness = args_option(e->call, "witness") || replaces_witness(e);
-	rc = network_choose_joining(e->call, &e->host, &e->model,
-				    json_object_get(e->status, CTL_FIELD_MEMBERS));
+	rc = network_choose_joining(e->call, &e->host, &e->model, e->status);
 	if (rc)
 		return rc;
 	choose_name(e);
@@ -379,7 +372,7 @@ static int plan_again(struct extend *e, const char *obstacle)
 static int check_old_node(const struct extend *e)
 {
 	if (!has_earlier_plan(e) || !args_option(e->call, "yes") ||
-	    !json_is_true(json_object_get(member_of(e, e->old_node), "heard")))
+	    !member_status_or_empty(member_of(e, e->old_node))->is_heard)
 		return CTL_EXIT_OK;
 	return output_fail(
 		CTL_EXIT_CONFLICT, ERROR_HOST_IN_USE,
@@ -394,14 +387,15 @@ static int check_old_node(const struct extend *e)
 /* Continues with a host that was prepared to join this cluster and has not been refused by it. */
 static int recall_plan(struct extend *e)
 {
-	const json_t *own = query_status(&e->host), *member;
+	const struct node_status *own = query_status(&e->host);
+	const struct member_status *member, *old = member_of(e, e->old_node);
 
 	plan_recall(&e->host);
 	member = member_of(e, e->host.node);
 	bool added = has_new_address(e, member);
 
 	if (!has_earlier_plan(e) || (added && e->host.node == e->old_node) ||
-	    members_state_is(own, CTL_NODE_REMOVED) || members_state_is(own, CTL_NODE_OTHER) ||
+	    node_status_is(own, CTL_NODE_REMOVED) || node_status_is(own, CTL_NODE_OTHER) ||
 	    (!added && members_have_quorum(own)))
 		return fleet_refuse(&e->host);
 	int rc = added ? CTL_EXIT_OK : check_old_node(e);
@@ -413,10 +407,7 @@ static int recall_plan(struct extend *e)
 	if (find_difference(e))
 		return plan_refuse(&e->host, find_difference(e));
 	/* The cluster completes a replacement by itself, so this is a later node of that name. */
-	if (member && member_of(e, e->old_node) && members_is_wanted(member_of(e, e->old_node)) &&
-	    !json_is_true(json_object_get(member_of(e, e->old_node), "leaving")) &&
-	    !json_equal(json_object_get(member, "replaces"),
-			json_object_get(member_of(e, e->old_node), "node")))
+	if (member && members_is_wanted(old) && !old->is_leaving && member->replaces != old->node)
 		return output_fail(
 			CTL_EXIT_CONFLICT, ERROR_HOST_IN_USE,
 			pool_text("to remove the node anyway: cairnctl node remove %s", e->old),
@@ -428,11 +419,10 @@ static int recall_plan(struct extend *e)
 	return check_conflicts(e);
 }
 
-static bool is_own_successor(const struct extend *e, const json_t *old)
+static bool is_own_successor(const struct extend *e, const struct member_status *old)
 {
 	return fleet_is_committed(&e->host) && has_earlier_plan(e) &&
-	       ask_number(e->host.facts, "node") == members_number(old) &&
-	       strcmp(ask_text(old, "name", ""), e->old) == 0 &&
+	       ask_number(e->host.facts, "node") == old->node && strcmp(old->name, e->old) == 0 &&
 	       strcmp(plan_text(json_object_get(e->host.facts, "settings"), "node.name", ""),
 		      e->old) == 0;
 }
@@ -440,10 +430,9 @@ static bool is_own_successor(const struct extend *e, const json_t *old)
 /* Returns whether the host is configured as the node to replace, which may be removed already. */
 static bool is_old_machine(struct extend *e)
 {
-	const json_t *old = member_of(e, e->old_node);
+	const struct member_status *old = member_of(e, e->old_node);
 
-	if (!e->old ||
-	    strcmp(ask_text(e->host.facts, "cluster", ""), cluster_text(e->status, "id")) != 0 ||
+	if (!e->old || strcmp(ask_text(e->host.facts, "cluster", ""), e->status->cluster.id) != 0 ||
 	    !(fleet_state_is(&e->host, STEP_NO_LOGS) || fleet_state_is(&e->host, STEP_CONFIGURED)))
 		return false;
 	plan_recall(&e->host);
@@ -473,7 +462,7 @@ static int plan_renewal(struct extend *e)
 }
 
 /* A damaged log may hold the last copy of some writes, so only an explicit wipe deletes it. */
-static int refuse_old_log(const struct extend *e, const json_t *own)
+static int refuse_old_log(const struct extend *e, const struct node_status *own)
 {
 	const char *host = fleet_name(&e->host);
 
@@ -483,8 +472,7 @@ static int refuse_old_log(const struct extend *e, const json_t *own)
 			  "cairnctl node remove %s; cairnctl node wipe %s; cairnctl node "
 			  "add %s",
 			  e->old, host, host),
-		"%s is %s, and still has its log; nothing was changed", e->old,
-		ask_text(own, CTL_FIELD_STATE, "?"));
+		"%s is %s, and still has its log; nothing was changed", e->old, own->state);
 }
 
 static int inspect_and_plan(struct extend *e)
@@ -497,16 +485,16 @@ static int inspect_and_plan(struct extend *e)
 		rc = inspect_host(e);
 	if (rc)
 		return rc;
-	const json_t *old = e->old ? members_find(e->status, e->old) : NULL;
+	const struct member_status *old = e->old ? members_find(e->status, e->old) : NULL;
 
-	e->old_node = old ? members_number(old) : NODES_MAX;
+	e->old_node = old ? old->node : NODES_MAX;
 	if (is_old_machine(e)) {
-		const json_t *own = query_status(&e->host);
+		const struct node_status *own = query_status(&e->host);
 
-		if (fleet_state_is(&e->host, STEP_NO_LOGS) || members_state_is(own, CTL_NODE_OTHER))
+		if (fleet_state_is(&e->host, STEP_NO_LOGS) || node_status_is(own, CTL_NODE_OTHER))
 			return plan_renewal(e);
-		if (old && (members_state_is(own, CTL_STATE_FAILED) ||
-			    members_state_is(own, CTL_STATE_DISK_FAILED)))
+		if (old && (node_status_is(own, CTL_STATE_FAILED) ||
+			    node_status_is(own, CTL_STATE_DISK_FAILED)))
 			return refuse_old_log(e, own);
 	}
 	/* An earlier command has replaced the node with one of the same name. */
@@ -591,7 +579,7 @@ static int await_service(struct extend *e)
 {
 	for (struct waiter waiter = waiter_start(e->wait_ms, POLL_MS);;) {
 		e->status = query_status(&e->host);
-		const json_t *member = member_of(e, e->host.node);
+		const struct member_status *member = member_of(e, e->host.node);
 
 		if ((members_state_is(member, CTL_STATE_SERVING) ||
 		     members_state_is(member, CTL_NODE_VOTING)) &&
@@ -603,7 +591,7 @@ static int await_service(struct extend *e)
 					   "check cairnctl status, then run the command again",
 					   "the change is not complete; %s is %s",
 					   plan_node_name(&e->host),
-					   ask_text(e->status, CTL_FIELD_STATE, ASK_UNREACHABLE));
+					   node_status_text_or(e->status->state, ASK_UNREACHABLE));
 	}
 }
 
@@ -623,7 +611,7 @@ static int await_member(struct extend *e)
 /* The cluster removes the old node first, and refuses if it cannot spare that node's disk. */
 static int renew(struct extend *e)
 {
-	const char *keys = NULL, *cluster = cluster_text(e->status, "id");
+	const char *keys = NULL, *cluster = e->status->cluster.id;
 	int rc = change_confirm(
 		e->call, e->status,
 		pool_text("node '%s' will be removed, and join again with an empty disk", e->old));
@@ -654,18 +642,22 @@ static int carry_out(struct extend *e)
 	int rc = CTL_EXIT_OK;
 
 	if (e->old_node < NODES_MAX)
-		rc = change_confirm(e->call, e->status,
-				    pool_text("node '%s' at %s will be removed permanently",
-					      members_name(e->status, e->old_node),
-					      ask_text(member_of(e, e->old_node), "address", "?")));
+		rc = change_confirm(
+			e->call, e->status,
+			pool_text(
+				"node '%s' at %s will be removed permanently",
+				members_name(e->status, e->old_node),
+				node_status_text_or(
+					member_status_or_empty(member_of(e, e->old_node))->address,
+					"?")));
 	if (!rc && e->config)
 		rc = fleet_keys(&e->model, &keys);
 	if (!rc && e->config)
 		rc = fleet_stage(&e->host, e->config, keys, true);
 	if (!rc && e->config)
-		rc = fleet_put_files(&e->host, 1, cluster_text(e->status, "id"), e->files);
+		rc = fleet_put_files(&e->host, 1, e->status->cluster.id, e->files);
 	if (!rc)
-		rc = fleet_apply(&e->host, 1, cluster_text(e->status, "id"));
+		rc = fleet_apply(&e->host, 1, e->status->cluster.id);
 	if (rc)
 		return rc;
 	if (member_of(e, e->host.node))
@@ -693,7 +685,7 @@ static void await_rollout(const struct extend *e)
 /* A restart checks every node first, so it needs all known hosts, including the new one. */
 static const char *list_hosts(const struct extend *e)
 {
-	const json_t *context = context_of_cluster(cluster_text(e->status, "id"));
+	const json_t *context = context_of_cluster(e->status->cluster.id);
 	const char *given = args_option(e->call, "hosts");
 
 	if (context)
@@ -773,7 +765,7 @@ static int follow_model(const struct extend *e)
 
 static void update_context(const struct extend *e)
 {
-	json_t *context = context_of_cluster(cluster_text(e->status, "id"));
+	json_t *context = context_of_cluster(e->status->cluster.id);
 
 	if (context)
 		(void)context_update(context, e->host.name, e->status);

@@ -7,7 +7,6 @@
 #include "mgmt/cairnctl/provision/step.h"
 #include "mgmt/cli/ask.h"
 #include "mgmt/cli/hosts.h"
-#include "mgmt/cli/members.h"
 #include "mgmt/cli/pool.h"
 #include "mgmt/cli/ssh.h"
 #include "mgmt/common/error_id.h"
@@ -211,7 +210,7 @@ bool fleet_reports(const struct fleet_host *host, enum problem_id problem)
 	long code;
 
 	return hosts_get(host->name, CTL_PATH_STATUS, STATUS_MS, &code, &status, error) == 0 &&
-	       members_has_warning(pool_keep(status), problem);
+	       node_status_has_warning(pool_status(pool_keep(status)), problem);
 }
 
 int fleet_health(const struct fleet_host *host, const char *option, struct process *c)

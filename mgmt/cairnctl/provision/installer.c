@@ -7,7 +7,6 @@
 #include "mgmt/cli/ask.h"
 #include "mgmt/cli/chosen.h"
 #include "mgmt/cli/hosts.h"
-#include "mgmt/cli/members.h"
 #include "mgmt/cli/pool.h"
 #include "mgmt/cli/ssh.h"
 #include "mgmt/common/error_id.h"
@@ -340,6 +339,11 @@ static const json_t *find_system(const json_t *systems, bool runs)
 	return NULL;
 }
 
+static bool has_state(const json_t *system, const char *state)
+{
+	return strcmp(ask_text(system, "state", ""), state) == 0;
+}
+
 static int inspect_appliance(struct installer *i, const json_t *files, const json_t *systems)
 {
 	const json_t *running = find_system(systems, true);
@@ -356,7 +360,7 @@ static int inspect_appliance(struct installer *i, const json_t *files, const jso
 	i->appliance = true;
 	i->from = ask_text(running, "release", "?");
 	i->to = ask_text(json_array_get(i->files, 0), "version", "");
-	if (is_release(running, i->to) && members_state_is(running, "TRIAL"))
+	if (is_release(running, i->to) && has_state(running, "TRIAL"))
 		return output_fail(CTL_EXIT_CONFLICT, ERROR_UPGRADE_STOPPED,
 				   "run the command again in a few minutes",
 				   "%s is still trying the new image; nothing was changed",
@@ -372,9 +376,9 @@ static int await_trial(const struct installer *i, struct installer_wait wait)
 		const json_t *systems = query_systems(i, ANSWER_MS);
 		const json_t *running = find_system(systems, true);
 
-		if (is_release(running, i->to) && members_state_is(running, "GOOD"))
+		if (is_release(running, i->to) && has_state(running, "GOOD"))
 			return CTL_EXIT_OK;
-		if (members_state_is(find_system(systems, false), "FAILED"))
+		if (has_state(find_system(systems, false), "FAILED"))
 			return fail_step(i, "the new image failed, and the appliance rolled back");
 		if (!pause_once(wait))
 			return fail_step(i, "the command was interrupted");

@@ -372,12 +372,12 @@ int network_choose(const struct ctl_call *call, struct fleet_host *hosts, size_t
 /* ---- a joining node -------------------------------------------------------------------------- */
 
 /* Returns the address after the highest one that a member has in the subnet. */
-static const char *next_address(struct config_net_address subnet, const json_t *members)
+static const char *next_address(struct config_net_address subnet, const struct node_status *status)
 {
 	uint32_t highest = subnet.ip;
 
-	for (size_t i = 0; i < json_array_size(members); i++) {
-		uint32_t ip = parse(ask_text(json_array_get(members, i), "address", "")).ip;
+	MEMBER_STATUS_FOREACH (member, status) {
+		uint32_t ip = parse(member->address).ip;
 
 		if (in_subnet(subnet, ip) && ip > highest)
 			highest = ip;
@@ -386,7 +386,7 @@ static const char *next_address(struct config_net_address subnet, const json_t *
 }
 
 /* Sets the device to a port on which a member answers, or to NULL. */
-static int find_members(struct fleet_host *host, const char *device, const json_t *members,
+static int find_members(struct fleet_host *host, const char *device, json_t *addresses,
 			bool is_new_address)
 {
 	json_t *targets = pool_keep(json_pack("[s*]", is_new_address ? plan_ip(host) : NULL)),
@@ -397,8 +397,7 @@ static int find_members(struct fleet_host *host, const char *device, const json_
 	host->device = device;
 	if (json_array_size(candidates(host, device)) == 0)
 		return CTL_EXIT_OK;
-	for (i = 0; i < json_array_size(members); i++)
-		json_array_append(targets, json_object_get(json_array_get(members, i), "address"));
+	json_array_extend(targets, addresses);
 	host->device = NULL;
 	rc = probe(host, 1, device, targets, 1);
 	json_array_foreach(json_object_get(host->response, "ports"), i, port)
@@ -413,8 +412,17 @@ static int find_members(struct fleet_host *host, const char *device, const json_
 	return rc;
 }
 
+static json_t *member_addresses(const struct node_status *status)
+{
+	json_t *addresses = pool_keep(json_array());
+
+	MEMBER_STATUS_FOREACH (member, status)
+		json_array_append_new(addresses, json_string(member->address));
+	return addresses;
+}
+
 int network_choose_joining(const struct ctl_call *call, struct fleet_host *host,
-			   const struct fleet_host *model, const json_t *members)
+			   const struct fleet_host *model, const struct node_status *status)
 {
 	const char *device = args_option(call, "device"), *given = args_option(call, "address");
 	struct config_net_address subnet = parse(model->address);
@@ -430,9 +438,9 @@ int network_choose_joining(const struct ctl_call *call, struct fleet_host *host,
 		host->address =
 			strchr(given, '/') ? given : format(parse(given).ip, subnet.prefix_bits);
 	else
-		host->address = next_address(subnet, members);
+		host->address = next_address(subnet, status);
 	host->vlan = vlan_of(call, model->settings);
-	rc = find_members(host, named_device(call), members, true);
+	rc = find_members(host, named_device(call), member_addresses(status), true);
 	if (rc || host->device)
 		return rc;
 	if (nearby && !device && !given)
@@ -483,13 +491,13 @@ static bool has_link(const struct fleet_host *host)
 }
 
 int network_choose_moving(struct fleet_host *host, const char *device, const char *given,
-			  const json_t *members)
+			  const struct node_status *status)
 {
 	const char *router = plan_text(host->settings, "net.gateway", "");
 	bool any = strcmp(device, NETWORK_BYPASS) == 0;
 	bool stays = any ? config_is_nic(host->device) : strcmp(device, host->device) == 0;
 	struct config_net_address old = parse(host->address);
-	json_t *neighbours = pool_keep(json_deep_copy(members));
+	json_t *neighbours = member_addresses(status);
 	int rc = given ? check_address(given) : CTL_EXIT_OK;
 
 	if (rc || (stays && !given))
@@ -510,7 +518,7 @@ int network_choose_moving(struct fleet_host *host, const char *device, const cha
 		return CTL_EXIT_OK; /* the node is using that port, so it needs no probe */
 	}
 	if (router[0])
-		json_array_append_new(neighbours, json_pack("{s:s}", "address", router));
+		json_array_append_new(neighbours, json_string(router));
 	host->vlan = (uint16_t)plan_parsed(host->settings)->net_vlan;
 	rc = find_members(host, any ? NULL : device, neighbours, parse(host->address).ip != old.ip);
 	/* A single node without a router has no neighbour that could answer the probe. */
@@ -526,8 +534,8 @@ int network_choose_moving(struct fleet_host *host, const char *device, const cha
 }
 
 /* An outdated [[peer]] block could have the node's new address, or lie outside its new subnet. */
-void network_update_peers(const json_t *status, const json_t *moved, const char *ip,
-			  const json_t *config, json_t *settings)
+void network_update_peers(const struct node_status *status, const struct member_status *moved,
+			  const char *ip, const json_t *config, json_t *settings)
 {
 	const json_t *peer;
 	size_t i;
@@ -535,8 +543,8 @@ void network_update_peers(const json_t *status, const json_t *moved, const char 
 	json_array_foreach(json_object_get(config, "peers"), i, peer)
 	{
 		uint64_t id = ask_number(peer, "id");
-		const json_t *member = members_at(status, id);
-		const char *addr = member == moved ? ip : ask_text(member, "address", "");
+		const struct member_status *member = members_at(status, id);
+		const char *addr = member == moved ? ip : member_status_or_empty(member)->address;
 
 		if (status && !member)
 			json_object_set_new(settings, pool_text("peer.%" PRIu64, id), json_null());

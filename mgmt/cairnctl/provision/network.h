@@ -8,6 +8,7 @@
 #define CAIRN_MGMT_CAIRNCTL_PROVISION_NETWORK_H
 
 #include "mgmt/cairnctl/provision/fleet.h"
+#include "mgmt/status/node_status.h"
 
 #define NETWORK_UDP    "udp:"
 #define NETWORK_BYPASS "bypass" /* as --device: any spare NIC */
@@ -19,22 +20,22 @@
 int network_choose(const struct ctl_call *call, struct fleet_host *hosts, size_t count);
 
 /*
- * For a node that joins. `model` is an existing node, and `members` the list from its status. Reads
+ * For a node that joins. `model` is an existing node, and `status` is from that node. Reads
  * --device and --address.
  */
 int network_choose_joining(const struct ctl_call *call, struct fleet_host *host,
-			   const struct fleet_host *model, const json_t *members);
+			   const struct fleet_host *model, const struct node_status *status);
 
 /*
  * For a running node, whose recalled plan it changes. `device` may be NETWORK_BYPASS, and `given`
  * is the new address or NULL. The host's settings must have the new VLAN and router.
  */
 int network_choose_moving(struct fleet_host *host, const char *device, const char *given,
-			  const json_t *members);
+			  const struct node_status *status);
 
 /* Adds the changes that update the [[peer]] blocks in `config` of the member that moves to `ip`. */
-void network_update_peers(const json_t *status, const json_t *moved, const char *ip,
-			  const json_t *config, json_t *settings);
+void network_update_peers(const struct node_status *status, const struct member_status *moved,
+			  const char *ip, const json_t *config, json_t *settings);
 
 /*
  * Checks that the planned udp: nodes receive datagrams on their ports from each other, and from the

@@ -16,13 +16,13 @@
 #define POLL_MS	 200u
 #define APPLY_MS 15000u
 
-static uint32_t id_of(const json_t *status)
+static uint32_t id_of(const struct node_status *status)
 {
-	return (uint32_t)ask_node_id(status) % NODES_MAX;
+	return (uint32_t)status->node.id % NODES_MAX;
 }
 
 /* Returns the names of the members in the bitmap. */
-static const char *names_of(const json_t *status, uint32_t nodes)
+static const char *names_of(const struct node_status *status, uint32_t nodes)
 {
 	const char *list = "";
 
@@ -33,24 +33,23 @@ static const char *names_of(const json_t *status, uint32_t nodes)
 	return list;
 }
 
-static int keep_host(struct publish *p, struct fleet_host found, const json_t *status,
+static int keep_host(struct publish *p, struct fleet_host found, const struct node_status *status,
 		     bool is_shared)
 {
-	const char *host = found.name, *cluster = context_cluster_of(status);
+	const char *host = found.name, *cluster = status->cluster.id;
 
-	if (p->status && cluster[0] && strcmp(cluster, context_cluster_of(p->status)) != 0)
+	if (p->status && cluster[0] && strcmp(cluster, p->status->cluster.id) != 0)
 		return output_fail(CTL_EXIT_CONFLICT, ERROR_CONTEXT_UNREACHABLE,
 				   "correct the context or --hosts",
 				   "%s belongs to another cluster, %s; nothing was changed", host,
 				   cluster);
 	if (is_shared && !members_have_quorum(status)) {
 		output_note("%s: skipped: %s", host,
-			    ask_trouble(status) ? ask_trouble(status)
-						: "it cannot reach a majority");
-	} else if (!is_shared || json_object_get(status, SHARED_FIELD)) {
+			    status->trouble ? status->trouble : "it cannot reach a majority");
+	} else if (!is_shared || status->shared.exists) {
 		found.node = id_of(status);
 		p->hosts[p->count++] = found;
-		json_array_append(p->sockets, json_object_get(status, "socket"));
+		json_array_append_new(p->sockets, json_string(status->socket));
 	}
 	return CTL_EXIT_OK;
 }
@@ -73,22 +72,20 @@ int publish_find(const struct ctl_call *call, struct publish *p)
 
 int publish_select(struct publish *p)
 {
-	uint32_t answered, reached = 0;
-	json_t *statuses = pool_keep(ask_all(p->sockets, CTL_PATH_STATUS, &answered)), *status;
+	uint32_t reached = 0;
+	const struct status_set *statuses = pool_keep_statuses(ask_statuses(p->sockets));
 	bool is_shared = false;
 	int rc = CTL_EXIT_OK;
-	size_t i;
 
 	p->count = 0;
 	p->sockets = pool_keep(json_array());
-	p->status = ask_best(statuses);
-	json_array_foreach(statuses, i, status)
-	{
-		is_shared |= json_object_get(status, SHARED_FIELD) != NULL;
-		reached |= ask_trouble(status) ? 0 : 1u << id_of(status);
+	p->status = statuses->best;
+	STATUS_SET_FOREACH (status, statuses) {
+		is_shared |= status->shared.exists;
+		reached |= status->trouble ? 0 : 1u << id_of(status);
 	}
-	for (i = 0; i < json_array_size(statuses) && !rc; i++)
-		rc = keep_host(p, p->hosts[i], json_array_get(statuses, i), is_shared);
+	for (size_t i = 0; i < statuses->count && !rc; i++)
+		rc = keep_host(p, p->hosts[i], statuses->node[i], is_shared);
 	if (!rc && p->count == 0)
 		return output_fail(
 			CTL_EXIT_UNREACHABLE, ERROR_SHARED_NO_QUORUM,
@@ -106,20 +103,16 @@ int publish_select(struct publish *p)
 /* Returns the bitmap of the nodes that have written the files of this revision or a later one. */
 static uint32_t await_revision(const struct publish *p, uint64_t revision)
 {
-	uint32_t answered, done = 0;
-	const json_t *status;
-	size_t i;
+	uint32_t done = 0;
 
 	for (struct waiter waiter = waiter_start(APPLY_MS, POLL_MS); waiter_pause(&waiter);) {
-		const json_t *statuses = pool_keep(ask_all(p->sockets, CTL_PATH_STATUS, &answered));
+		const struct status_set *statuses = pool_keep_statuses(ask_statuses(p->sockets));
 
-		json_array_foreach(statuses, i, status)
-		{
-			if (ask_number(json_object_get(status, SHARED_FIELD), "revision") >=
-			    revision)
+		STATUS_SET_FOREACH (status, statuses) {
+			if (status->shared.revision >= revision)
 				done |= 1u << id_of(status);
 		}
-		if ((uint32_t)__builtin_popcount(done) >= answered)
+		if ((size_t)__builtin_popcount(done) >= statuses->answered)
 			break;
 	}
 	return done;
@@ -156,13 +149,12 @@ int publish_change(struct publish *p, const char *step, json_t *request, const c
 
 void publish_hosts(const struct fleet_host *hosts, size_t count)
 {
-	const json_t *status = context_query(hosts->name);
+	const struct node_status *status = context_query(hosts->name);
 	const char *names[NODES_MAX] = { 0 };
 
 	for (size_t i = 0; i < count; i++)
 		names[hosts[i].node % NODES_MAX] = hosts[i].name;
-	if (json_object_get(status, SHARED_FIELD) &&
-	    !shared_hosts_record(hosts->name, status, names, true))
+	if (status->shared.exists && !shared_hosts_record(hosts->name, status, names, true))
 		output_note(
 			"warning: the cluster has not recorded the host; other administrators may "
 			"need cairnctl context set");

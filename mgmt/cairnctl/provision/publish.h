@@ -7,12 +7,13 @@
 #define CAIRN_MGMT_CAIRNCTL_PROVISION_PUBLISH_H
 
 #include "mgmt/cairnctl/provision/fleet.h"
+#include "mgmt/status/node_status.h"
 
 struct publish {
 	struct fleet_host hosts[NODES_MAX];
 	size_t count;
-	json_t *sockets;      /* of those hosts */
-	const json_t *status; /* of the best informed node, or NULL */
+	json_t *sockets;		  /* of those hosts */
+	const struct node_status *status; /* of the best informed node, or NULL */
 };
 
 /*

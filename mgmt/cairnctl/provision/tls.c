@@ -77,16 +77,14 @@ static int open_ports(const struct ctl_call *call, const struct publish *p, uint
 /* Names a running service that has not loaded the certificate, or returns NULL. */
 static const char *find_outdated(const struct publish *p, const char *fingerprint)
 {
-	uint32_t answered;
-	const json_t *statuses = pool_keep(ask_all(p->sockets, CTL_PATH_STATUS, &answered));
-	const json_t *status, *service;
-	size_t i, j;
+	const struct status_set *statuses = pool_keep_statuses(ask_statuses(p->sockets));
+	const json_t *service;
+	size_t j;
 
-	json_array_foreach(statuses, i, status)
-	{
-		const char *node = ask_text(json_object_get(status, CTL_FIELD_NODE), "name", "?");
+	STATUS_SET_FOREACH (status, statuses) {
+		const char *node = status->node.name;
 
-		json_array_foreach(json_object_get(status, "certificates"), j, service)
+		json_array_foreach(status->certificates, j, service)
 		{
 			const char *database = ask_text(service, "database", NULL);
 

@@ -36,14 +36,15 @@ struct upgrade {
 	json_t *report;
 };
 
-static const json_t *status_of(const struct upgrade *u, size_t i)
+static const struct node_status *status_of(const struct upgrade *u, size_t i)
 {
-	return json_array_get(u->restart.answers, i);
+	return node_status_or_empty(i < u->restart.answers->count ? u->restart.answers->node[i]
+								  : NULL);
 }
 
-static const json_t *member_of(const struct upgrade *u, size_t i)
+static const struct member_status *member_of(const struct upgrade *u, size_t i)
 {
-	return members_at(ask_best(u->restart.answers), u->node[i]);
+	return members_at(u->restart.answers->best, u->node[i]);
 }
 
 /* ---- the plan -------------------------------------------------------------------------------- */
@@ -71,13 +72,14 @@ static bool is_selected(const struct upgrade *u, size_t i)
 static int inspect(struct upgrade *u, size_t i, const json_t *files)
 {
 	struct installer *m = &u->machine[i];
-	const json_t *own = json_object_get(status_of(u, i), CTL_FIELD_NODE);
+	const struct node_status *own = status_of(u, i);
 	const json_t *entry = context_entry(m->host.name);
-	const char *cluster = context_cluster_of(status_of(u, i));
+	const char *cluster = own->cluster.id;
 
-	u->node[i] = own ? ask_number(own, "id") : entry ? members_number(entry) : NODES_MAX;
-	if (cluster[0] && u->restart.plan &&
-	    strcmp(cluster, context_cluster_of(u->restart.plan)) != 0)
+	u->node[i] = entry ? ask_number(entry, "node") : NODES_MAX;
+	if (own->node.exists)
+		u->node[i] = own->node.id;
+	if (cluster[0] && u->restart.plan && strcmp(cluster, u->restart.plan->cluster.id) != 0)
 		return output_fail(CTL_EXIT_CONFLICT, ERROR_HOST_IN_USE, "check the list of hosts",
 				   "%s belongs to another cluster; nothing was changed",
 				   m->host.name);
@@ -177,22 +179,18 @@ static int make_plan(struct upgrade *u)
 /* A dataplane that keeps crashing is STARTING, and one without its cairnd may still serve. */
 static bool is_down(const struct upgrade *u, size_t i)
 {
-	const json_t *own = status_of(u, i);
+	const struct node_status *own = status_of(u, i);
 
-	return members_state_is(own, CTL_STATE_FAILED) ||
-	       members_state_is(own, CTL_STATE_STOPPED) ||
-	       (!json_is_true(json_object_get(own, CTL_FIELD_HEALTHY)) &&
-		!json_is_true(json_object_get(member_of(u, i), "heard")));
+	return node_status_is(own, CTL_STATE_FAILED) || node_status_is(own, CTL_STATE_STOPPED) ||
+	       (!own->is_healthy && !member_status_or_empty(member_of(u, i))->is_heard);
 }
 
 /* A node that has read its logs runs, even if it waits for others that are still down. */
-static bool has_started(const json_t *own)
+static bool has_started(const struct node_status *own)
 {
-	return json_is_true(json_object_get(own, CTL_FIELD_HEALTHY)) ||
-	       members_state_is(own, CTL_NODE_DRAINED) ||
-	       members_state_is(own, CTL_STATE_WAITING) ||
-	       members_state_is(own, CTL_NODE_JOINING) || members_state_is(own, CTL_NODE_OUT) ||
-	       members_state_is(own, CTL_NODE_LEARNER);
+	return own->is_healthy || node_status_is(own, CTL_NODE_DRAINED) ||
+	       node_status_is(own, CTL_STATE_WAITING) || node_status_is(own, CTL_NODE_JOINING) ||
+	       node_status_is(own, CTL_NODE_OUT) || node_status_is(own, CTL_NODE_LEARNER);
 }
 
 static int install_now(struct upgrade *u, size_t i)
@@ -205,13 +203,13 @@ static int install_now(struct upgrade *u, size_t i)
 		restart_refresh(&u->restart);
 		if (has_started(status_of(u, i)))
 			break;
-		if (members_state_is(status_of(u, i), CTL_STATE_FAILED) || kv_signal_caught() ||
+		if (node_status_is(status_of(u, i), CTL_STATE_FAILED) || kv_signal_caught() ||
 		    !waiter_pause(&waiter))
 			return output_fail(CTL_EXIT_FAILED, ERROR_UPGRADE_STOPPED,
 					   "run cairnctl status to see the cause",
 					   "stopped at %s, whose node is %s",
 					   u->machine[i].host.name,
-					   ask_text(status_of(u, i), CTL_FIELD_STATE, "?"));
+					   node_status_text_or(status_of(u, i)->state, "?"));
 	}
 	return rc;
 }
@@ -245,10 +243,8 @@ static int repair(struct upgrade *u)
 static bool upgraded_nodes_work(const struct upgrade *u, char text[RESTART_TEXT_BYTES])
 {
 	for (size_t i = 0; i < u->count && !u->restart.force; i++) {
-		const json_t *own = status_of(u, i),
-			     *hosted = json_object_get(own, CTL_FIELD_HOSTED);
-		bool broken = json_is_false(
-			json_object_get(json_object_get(own, CTL_FIELD_REDIS), CTL_FIELD_HEALTHY));
+		const json_t *hosted = status_of(u, i)->hosted;
+		bool broken = status_of(u, i)->redis.is_unhealthy;
 
 		for (size_t k = 0; k < json_array_size(hosted); k++)
 			broken |= json_is_false(

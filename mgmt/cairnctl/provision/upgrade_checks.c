@@ -9,7 +9,6 @@
 #include "mgmt/cairnctl/provision/upgrade_report.h"
 #include "mgmt/cli/ask.h"
 #include "mgmt/cli/hosts.h"
-#include "mgmt/common/backup_schedule.h"
 #include "mgmt/common/config_endpoint.h"
 #include "mgmt/common/config_removed.h"
 #include "mgmt/redis/gateway/acl/user_line.h"
@@ -26,12 +25,12 @@ static const char *setting(const struct upgrade_node *n, const char *name)
 
 static bool has_gateway(const struct upgrade_node *n)
 {
-	return json_is_object(json_object_get(n->status, CTL_FIELD_REDIS));
+	return n->status->redis.json != NULL;
 }
 
 static bool has_hosted(const struct upgrade_node *n)
 {
-	return json_array_size(json_object_get(n->status, CTL_FIELD_HOSTED)) > 0;
+	return json_array_size(n->status->hosted) > 0;
 }
 
 /* Returns the lines of ACL LIST as an array, or NULL if the node has no gateway that responds. */
@@ -143,8 +142,7 @@ static bool may_have_passwordless_user(const struct upgrade_node *n)
 
 static void check_loopback_passwords(const struct upgrade_node *n)
 {
-	const char *clients = ask_text(json_object_get(n->status, CTL_FIELD_AUTH), "clients", "");
-	bool is_closing = strcmp(clients, "required") == 0 &&
+	bool is_closing = n->status->auth.requires_clients &&
 			  !json_is_true(json_object_get(n->settings, "redis.open"));
 	bool uses_loopback = listens_on_loopback(n, "redis.listen") ||
 			     listens_on_loopback(n, "redis.tls_listen") ||
@@ -274,7 +272,7 @@ static void check_announced_hosts(const struct upgrade_node *n)
 
 static void check_latest_backup(const struct upgrade_node *n)
 {
-	const json_t *backups = json_object_get(n->status, BACKUP_SCHEDULE_FIELD);
+	const json_t *backups = n->status->backups;
 
 	if (json_is_false(json_object_get(backups, "snapshot")) ||
 	    json_is_true(json_object_get(backups, "broken")))
@@ -288,8 +286,7 @@ static void check_latest_backup(const struct upgrade_node *n)
 /* The timer or a cron job may run on any machine, but every backup is reported to the nodes. */
 static void check_unscheduled_backups(const struct upgrade_node *n)
 {
-	if (json_object_get(n->status, CTL_FIELD_BACKUP_AGE) &&
-	    !json_object_get(n->status, BACKUP_SCHEDULE_FIELD))
+	if (n->status->backup_age_s != STATUS_UNKNOWN && !n->status->backups)
 		upgrade_report_add(n, UPGRADE_MAY_BREAK,
 				   "the cluster has been backed up without a schedule, but "
 				   "cairn-backup.timer and backups export --keep will not exist",
@@ -313,8 +310,8 @@ static void check_key_file(const struct upgrade_node *n)
 
 static void check_uneven_workers(const struct upgrade_node *n)
 {
-	uint64_t shards = ask_number(json_object_get(n->status, CTL_FIELD_SHARDS), "count");
-	uint64_t workers = ask_number(json_object_get(n->status, CTL_FIELD_DATAPLANE), "workers");
+	uint64_t shards = n->status->shard_count;
+	uint64_t workers = n->status->dataplane.workers;
 
 	if (workers != 0 && shards % workers != 0)
 		upgrade_report_add(n, UPGRADE_MAY_BREAK,

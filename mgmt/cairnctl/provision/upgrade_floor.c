@@ -3,7 +3,6 @@
 
 #include "mgmt/cli/access_error.h"
 #include "mgmt/cli/ask.h"
-#include "mgmt/cli/members.h"
 #include "mgmt/cli/pool.h"
 #include "mgmt/common/error_id.h"
 #include "mgmt/common/floor.h"
@@ -16,27 +15,24 @@ static int fail_host(const char *host, const char *reason)
 			   "%s: %s; nothing was changed", host, reason);
 }
 
-int upgrade_floor_check_host(const char *host, const json_t *status)
+int upgrade_floor_check_host(const char *host, const struct node_status *status)
 {
-	return ask_is_outdated(status) ? fail_host(host, ask_trouble(status)) : CTL_EXIT_OK;
+	return ask_is_outdated(status->json) ? fail_host(host, status->trouble) : CTL_EXIT_OK;
 }
 
 /* The nodes that are absent. version_held_by would also list all that await this upgrade. */
-static const char *absent_nodes(const json_t *best)
+static const char *absent_nodes(const struct node_status *best)
 {
 	const char *names = "";
 
-	for (uint64_t node = 0; node < NODES_MAX; node++) {
-		const json_t *member = members_at(best, node);
-
-		if (member && !json_is_true(json_object_get(member, "heard")))
-			names = pool_text("%s%s%s", names, names[0] ? ", " : "",
-					  members_name(best, node));
+	MEMBER_STATUS_FOREACH (member, best) {
+		if (!member->is_heard)
+			names = pool_text("%s%s%s", names, names[0] ? ", " : "", member->name);
 	}
 	return names;
 }
 
-static int fail_version(const json_t *best, const char *version)
+static int fail_version(const struct node_status *best, const char *version)
 {
 	const char *absent = absent_nodes(best);
 
@@ -50,9 +46,9 @@ static int fail_version(const json_t *best, const char *version)
 			   version);
 }
 
-int upgrade_floor_check_plan(const struct installer *i, const json_t *best)
+int upgrade_floor_check_plan(const struct installer *i, const struct node_status *best)
 {
-	const char *version = ask_text(json_object_get(best, CTL_FIELD_CLUSTER), "version", NULL);
+	const char *version = node_status_or_empty(best)->cluster.version;
 	/* A node that was upgraded too early must be able to return. */
 	bool installs_floor = strncmp(i->to, FLOOR_VERSION, strlen(FLOOR_VERSION)) == 0;
 
@@ -62,7 +58,7 @@ int upgrade_floor_check_plan(const struct installer *i, const json_t *best)
 		return output_fail(CTL_EXIT_CONFLICT, ERROR_BELOW_FLOOR,
 				   "name the files of " FLOOR_VERSION " or a later release",
 				   "this cairnctl cannot install %s; nothing was changed", i->to);
-	if (version && floor_exceeds(version) && !installs_floor)
+	if (version[0] && floor_exceeds(version) && !installs_floor)
 		return fail_version(best, version);
 	return CTL_EXIT_OK;
 }

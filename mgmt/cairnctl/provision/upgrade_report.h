@@ -7,12 +7,13 @@
 #define CAIRN_MGMT_CAIRNCTL_PROVISION_UPGRADE_REPORT_H
 
 #include "mgmt/cli/args.h"
+#include "mgmt/status/node_status.h"
 
 /* A running node that is about to be upgraded. It still runs the release `from`. */
 struct upgrade_node {
 	const char *host;
 	const char *from, *to;
-	const json_t *status; /* its response to CTL_PATH_STATUS */
+	const struct node_status *status;
 	const json_t
 		*settings; /* every setting by name, such as "redis.open", with its JSON type */
 	json_t *report;	   /* an array of findings, shared by all nodes */

@@ -39,20 +39,20 @@ int wipe_hosts(struct fleet_host *hosts, size_t count, const char *cluster)
 }
 
 /* A new node may have reused the ID. A copy of the cluster may have its ID but other members. */
-static bool is_member(const struct fleet_host *host, const json_t *status)
+static bool is_member(const struct fleet_host *host, const struct node_status *status)
 {
-	const json_t *member = members_at(status, host->node), *own = context_query(host->name);
+	const struct member_status *member = members_at(status, host->node);
+	const struct node_status *own = context_query(host->name);
 
-	if (members_have_quorum(own) && !members_state_is(own, CTL_NODE_REMOVED) &&
-	    !members_state_is(own, CTL_NODE_LEAVING) && members_at(own, host->node) &&
-	    !members_state_is(own, CTL_NODE_OTHER))
+	if (members_have_quorum(own) && !node_status_is(own, CTL_NODE_REMOVED) &&
+	    !node_status_is(own, CTL_NODE_LEAVING) && members_at(own, host->node) &&
+	    !node_status_is(own, CTL_NODE_OTHER))
 		return true;
-	return member && (!json_is_true(json_object_get(member, "heard")) ||
-			  strcmp(ask_text(member, "address", ""), plan_ip(host)) == 0);
+	return member && (!member->is_heard || strcmp(member->address, plan_ip(host)) == 0);
 }
 
 /* Succeeds only if the cluster no longer needs the host's data. */
-static int check_removed(struct fleet_host *host, const json_t *status)
+static int check_removed(struct fleet_host *host, const struct node_status *status)
 {
 	const char *cluster = ask_text(host->facts, "cluster", "");
 
@@ -61,18 +61,20 @@ static int check_removed(struct fleet_host *host, const json_t *status)
 				   "check cairnctl status",
 				   "no majority confirms that %s was removed; nothing was changed",
 				   host->name);
-	if (strcmp(cluster, context_cluster_of(status)) != 0)
+	if (strcmp(cluster, status->cluster.id) != 0)
 		return output_fail(CTL_EXIT_CONFLICT, ERROR_WIPE_REFUSED,
 				   "check the host and the context",
 				   "%s has no node of cluster %s; nothing was changed", host->name,
-				   context_cluster_of(status));
+				   status->cluster.id);
 	plan_recall(host);
 	if (is_member(host, status))
 		return output_fail(
 			CTL_EXIT_CONFLICT, ERROR_WIPE_REFUSED,
 			"remove its node first, with cairnctl node remove",
 			"%s has the ID of the member %s; nothing was changed", host->name,
-			ask_text(members_at(status, host->node), "name", plan_node_name(host)));
+			node_status_text_or(
+				member_status_or_empty(members_at(status, host->node))->name,
+				plan_node_name(host)));
 	return CTL_EXIT_OK;
 }
 
@@ -86,15 +88,15 @@ void wipe_offer(const struct ctl_call *call, const char *host, const char *membe
 		"wipe %s",
 		host, host);
 	if (args_option(call, "yes") || args_option(call, "no-wait") ||
-	    !user_is_terminal(STDIN_FILENO) || ask_trouble(context_query(host)))
+	    !user_is_terminal(STDIN_FILENO) || context_query(host)->trouble)
 		return;
 	fprintf(stderr, "wipe it now? [y/N] ");
 	if (!fgets(line, sizeof(line), stdin) || (line[0] != 'y' && line[0] != 'Y'))
 		return;
-	const json_t *status = context_query(member);
+	const struct node_status *status = context_query(member);
 
 	if (!fleet_inspect(&removed, STEP_DATA_DEFAULT) && !check_removed(&removed, status) &&
-	    !wipe_hosts(&removed, 1, context_cluster_of(status)))
+	    !wipe_hosts(&removed, 1, status->cluster.id))
 		output_note("%s: wiped", host);
 }
 
@@ -102,10 +104,11 @@ int provision_wipe(const struct ctl_call *call)
 {
 	struct fleet_host host = { .name = call->argument[0] };
 	uint64_t began_ms = clock_now_ms();
-	json_t *status = NULL;
+	const struct node_status *status = NULL;
 	int rc = ask_cluster(call, &status);
 
-	pool_keep(status);
+	if (!rc)
+		pool_keep_status(status);
 	/* A lab that was made for a backup has the ID of the original cluster. */
 	if (!rc && !args_option(call, "hosts"))
 		return output_fail(CTL_EXIT_USAGE, ERROR_CONTEXT_INVALID,
@@ -123,6 +126,6 @@ int provision_wipe(const struct ctl_call *call)
 			pool_text("the data and secrets of the removed node on %s will be deleted",
 				  host.name));
 	if (!rc)
-		rc = wipe_hosts(&host, 1, context_cluster_of(status));
+		rc = wipe_hosts(&host, 1, status->cluster.id);
 	return rc ? rc : change_report(call, "wiped", began_ms);
 }

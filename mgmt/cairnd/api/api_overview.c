@@ -113,10 +113,14 @@ static json_t *summarize(const struct api_view *view, json_t *status)
 
 	if (!cluster_known(&look))
 		return json_string(api_state(view));
-	json_t *responses = json_pack("[O]", status);
-	json_t *word = json_string(node_report_cluster_status(responses, status));
+	const struct node_status *own = node_status_parse(status);
+	struct status_set *statuses = status_set_of(own);
 
-	json_decref(responses);
+	statuses->best = own;
+	json_t *word = json_string(node_report_cluster_status(statuses));
+
+	status_set_free(statuses);
+	node_status_unref(own);
 	return word;
 }
 

@@ -195,10 +195,12 @@ static void reports_give_one_state(void **state)
 static void expect_word(const char *text, bool is_first_informed, const char *word)
 {
 	json_t *responses = json_loads(text, 0, NULL);
-	const json_t *best = is_first_informed ? json_array_get(responses, 0) : NULL;
+	struct status_set *statuses = status_set_parse(responses);
 
 	assert_non_null(responses);
-	assert_string_equal(node_report_cluster_status(responses, best), word);
+	statuses->best = is_first_informed ? statuses->node[0] : NULL;
+	assert_string_equal(node_report_cluster_status(statuses), word);
+	status_set_free(statuses);
 	json_decref(responses);
 }
 

@@ -86,20 +86,24 @@ static void end(uint8_t id, enum supervisor_state state)
 		cut_link(id, peer);
 }
 
-static json_t *query(void)
+static const struct status_set *query(void)
 {
 	json_t *answers = json_array();
 
 	for (uint8_t id = 0; id < 3; id++)
 		json_array_append_new(answers, api_status(&nodes[id].view));
-	return answers;
+	const struct status_set *statuses = status_set_parse(answers);
+
+	json_decref(answers);
+	return statuses;
 }
 
 /* Compares the reporters and IDs without the notices, and returns the fix at that index. */
 static const char *expect_findings(const char *wanted, size_t index)
 {
 	static char cure[1024];
-	json_t *answers = query(), *findings = findings_merge(answers);
+	const struct status_set *answers = query();
+	json_t *findings = findings_merge(answers);
 	char got[512] = "";
 	int used = 0;
 
@@ -117,7 +121,7 @@ static const char *expect_findings(const char *wanted, size_t index)
 	assert_string_equal(got, wanted);
 	snprintf(cure, sizeof(cure), "%s", ask_text(json_array_get(findings, index), "cure", ""));
 	json_decref(findings);
-	json_decref(answers);
+	status_set_free(answers);
 	return cure;
 }
 
@@ -205,9 +209,11 @@ static void a_blocked_thread_and_a_lapsed_lease_are_reported(void **state)
 static bool causes_outage(uint64_t node, enum outage_action action, const char *text)
 {
 	json_t *answers = json_pack("[o]", api_status(&nodes[0].view));
+	const struct status_set *statuses = status_set_parse(answers);
 	struct problem p;
-	bool follows = outage_follows(answers, node, action, &p);
+	bool follows = outage_follows(statuses, node, action, &p);
 
+	status_set_free(statuses);
 	json_decref(answers);
 	return follows && strstr(p.text, text);
 }

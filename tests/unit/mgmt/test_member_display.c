@@ -9,7 +9,6 @@
 #include <cmocka.h>
 
 #include "mgmt/cairnd/cluster/cluster.h"
-#include "mgmt/cli/ask.h"
 #include "mgmt/cli/members.h"
 
 /* Node 0 is the only member; `node` is node 1. */
@@ -29,13 +28,16 @@ static void expect_display(struct membership_node node, bool reachable, const ch
 	s.state.node[1] = node;
 	s.peer[1].age_ns = s.peer[1].raft_age_ns = reachable ? 0 : CONTROL_NEVER;
 
-	json_t *members = cluster_members_json(&look), *member = json_array_get(members, 1);
+	json_t *response = json_pack("{s:o}", "members", cluster_members_json(&look));
+	const struct node_status *status = node_status_parse(response);
+	const struct member_status *member = members_at(status, 1);
 
-	assert_string_equal(ask_text(member, "state", ""), api_state);
+	assert_string_equal(member->state, api_state);
 	snprintf(text, sizeof(text), "%s %s", members_display_role(member),
 		 members_display_state(member));
 	assert_string_equal(text, displayed);
-	json_decref(members);
+	node_status_unref(status);
+	json_decref(response);
 }
 
 static void added_node_is_pending_until_it_joins(void **state)
@@ -81,14 +83,16 @@ static void promotion_does_not_wait_for_another_removal(void **state)
 		s.conf.voters = step == 0 ? 0x3 : 0x7;
 		s.configuring = step == 1;
 
-		json_t *answer = json_pack("{s:o, s:o}", "cluster", cluster_json(&look), "members",
-					   cluster_members_json(&look));
+		json_t *response = json_pack("{s:o, s:o}", "cluster", cluster_json(&look),
+					     "members", cluster_members_json(&look));
+		const struct node_status *answer = node_status_parse(response);
 
 		assert_false(members_settled(answer));
 		assert_false(members_node_settled(answer, 1));
 		assert_int_equal(members_node_settled(answer, 2), step == 2);
 		assert_int_equal(members_node_settled(answer, 3), step != 1);
-		json_decref(answer);
+		node_status_unref(answer);
+		json_decref(response);
 	}
 }
 

@@ -61,7 +61,7 @@ static void check(json_t *report, const char *host, struct example e)
 		&(struct upgrade_node) { .host = host,
 					 .from = e.from ? e.from : "0.7.0-1",
 					 .to = "0.8.0-1",
-					 .status = parse(pool_text("{%s}", e.status)),
+					 .status = pool_status(parse(pool_text("{%s}", e.status))),
 					 .settings = parse(pool_text("{%s}", e.settings)),
 					 .report = report });
 }
