@@ -164,6 +164,15 @@ int ask_fail_silent(const struct ctl_call *call)
 			   "cairnctl lab status; cairnctl lab start", "no cairnd is responding");
 }
 
+/* Callers index the answers like the sockets, so no error text may cost an element. */
+static json_t *unreachable(const char *error)
+{
+	json_t *reason = json_string(error);
+
+	return json_pack("{s:s, s:o}", CTL_FIELD_STATE, ASK_UNREACHABLE, "reason",
+			 reason ? reason : json_string("(not UTF-8)"));
+}
+
 json_t *ask_all(const json_t *sockets, const char *path, uint32_t *ret_answered)
 {
 	size_t count = json_array_size(sockets);
@@ -183,8 +192,7 @@ json_t *ask_all(const json_t *sockets, const char *path, uint32_t *ret_answered)
 
 		*ret_answered += answer != NULL;
 		if (!answer)
-			answer = json_pack("{s:s, s:s}", CTL_FIELD_STATE, ASK_UNREACHABLE, "reason",
-					   q[i].error);
+			answer = unreachable(q[i].error);
 		json_object_set(answer, "socket", json_array_get(sockets, i));
 		json_array_append_new(answers, answer);
 		if (ask_is_outdated(answer)) {
