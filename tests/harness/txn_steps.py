@@ -8,6 +8,7 @@ from harness import libcairn
 from harness.lab import Failed, crc32c, expect
 
 OPEN, EDIT = 16, 25
+RELEASE_FLOOR = 9  # of replication/core/release.h
 LOCK_WRITE, COMMIT = 6 << 4, 6 | 8 << 4  # guard | change << 4
 RECORD_PREFIX = b"\xff\x00txn\x9c\x41\xe7\x0b\xd2\x58\xa6\x13\xf4\x8e"
 LONGEST_TIMEOUT = 7
@@ -36,7 +37,7 @@ class Coordinator:
         self.cluster = self.session = self.incarnation = self.request = 0
         self.id = number << 3 | level
         self.record = RECORD_PREFIX + struct.pack("<QB", self.id, 0)
-        opened = self.call(OPEN, self.id, b"", struct.pack("<Q24x", 1))
+        opened = self.call(OPEN, self.id, b"", struct.pack("<Q4xB19x", 1, RELEASE_FLOOR))
         self.cluster, = struct.unpack_from("<Q", opened, 8)
         self.session, self.incarnation = struct.unpack_from("<QI", opened, 64)
         for key in self.record, *map(str.encode, keys):
