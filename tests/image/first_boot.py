@@ -277,8 +277,8 @@ def test_management(machine):
     """The address of the management port, and who comes in there."""
     machine.write("data/ssh/ssh_host_ed25519_key", "")  # left by a power cut
     machine.plug(node_toml=CONFIG, network='address = "192.168.1.10/24" # fixed\r\nport=eth0',
-                 operators=KEYS[0] + " alice@desk of hers\n", viewers=f"# none\n\n{KEYS[1]}\n",
-                 shell="")
+                 operators=KEYS[0] + " alice@desk of hers\n", shell="",
+                 viewers=f"\ufeff# none\r\n\r{KEYS[1]}\r")
     taken(machine)
     shown = machine.read("run/systemd/network/20-management.network")
     expect("Name=eth0" in shown and "Address=192.168.1.10/24" in shown, f"network: {shown}")
