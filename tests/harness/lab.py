@@ -104,8 +104,6 @@ class Lab:
         self.resources = contextlib.ExitStack()  # released after all processes have exited
         self.kept = None  # the folder of what a failed test leaves behind
         self.check_path = os.path.abspath(f"{build}/perf/check/cairn-check")
-        if not os.path.isdir(f"{build}/perf/check"):  # a release before 0.5.0
-            self.check_path = os.path.abspath(f"{build}/tests/check/cairn-check")
         self.histories = {}  # lab folder -> what every kv command asked and was answered there
 
     def __enter__(self):

@@ -54,9 +54,6 @@ if not meson.is_cross_build() and get_option('b_sanitize') == 'none'
         depends: hosted_programs, is_parallel: false, timeout: how[0])
     endforeach
   endforeach
-  test('hosted_upgraded_from_last', python,
-    args: [files('upgraded.py'), meson.project_build_root(), '39f82e9f'],
-    suite: ['smoke', 'upgrade'], depends: hosted_programs, is_parallel: false, timeout: 1800)
   test('hosted_celery_control', python,
     args: [files('celery_control.py'), meson.project_build_root()],
     suite: ['smoke', 'hosted-queues'], depends: programs, is_parallel: false, timeout: 900)

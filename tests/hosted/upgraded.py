@@ -1,28 +1,18 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""upgraded.py BUILD_DIR [COMMIT]: a database under load survives a rolling upgrade, and then gets
-spill files and a short log. Hosts of both releases take over from each other. With the default
-release, 0.3.0, the owner has no lease until the end."""
+"""upgraded.py BUILD_DIR: a database under load survives a rolling upgrade from the previous
+release, and then gets a short log. Hosts of both releases take over from each other."""
 import os
 import random
 import signal
-import struct
-import subprocess
 import sys
 from pathlib import Path
 
 sys.path.insert(1, str(Path(__file__).resolve().parents[1]))
-from rig import Lab, Workers, eventually, expect, is_running, labs, note, until
+from rig import Lab, Workers, expect, is_running, labs, note, until
 
 sys.path.append(os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "upgrade"))
 import release  # noqa: E402
-
-LEASE = struct.Struct("<46xH")  # in struct clog_head
-
-
-def lease_ms(lab):
-    head = lab.ctl("kv", "get", ".redis/log/hosted.jobs/head", text=False, code=0).out
-    return LEASE.unpack_from(head)[0]
 
 
 def upgrade(lab, jobs, node):
@@ -51,12 +41,10 @@ def kill_owner(jobs):
     note(f"node {jobs.settle()} has taken over from node {node}")
 
 
-def mixed(lab, jobs, workers, new, old, has_leases):
-    """The old hosts apply what only the new one writes, and load its snapshot."""
+def mixed(lab, jobs, workers, new, old):
+    """The old hosts apply what the new one writes, and load its snapshot."""
     hand_over(lab, jobs, new)
     workers.await_steps()
-    expect(has_leases or lease_ms(lab) == 0, "the owner has a lease that an old host would ignore")
-    lab.error("CAIRN-0484", 5, "hosted", "set", "jobs", "--log", "short")
     lab.ctl("hosted", "snapshot", "jobs", *lab.socket(new), code=0)
     host = jobs.signal(old, signal.SIGKILL)
     until(lambda: (r := jobs.report(old)) and r.pid != host, 60, "the old host restarts")
@@ -68,11 +56,9 @@ def mixed(lab, jobs, workers, new, old, has_leases):
     workers.await_steps()
 
 
-def test(build, args):
-    old = release.build(args[0] if args else "f6744389", build)
-    if not all(os.path.exists(f"{old}/mgmt/{name}") for name in ("cairn-host", "cairn-redis")):
-        subprocess.run(["ninja", "-C", old, "mgmt/cairn-host", "mgmt/cairn-redis"], check=True,
-                       capture_output=True)
+def test(build, _args):
+    old = release.build_targets(release.previous(build), build, "mgmt/cairn-host",
+                                "mgmt/cairn-redis")
     acknowledged = []
 
     def push(client, worker, number):
@@ -94,11 +80,9 @@ def test(build, args):
             workers.await_steps()
             for node in first, second:
                 upgrade(lab, jobs, node)
-                mixed(lab, jobs, workers, node, last, bool(args))
+                mixed(lab, jobs, workers, node, last)
             hand_over(lab, jobs, first)
             upgrade(lab, jobs, last)
-            eventually(lambda: expect(lease_ms(lab) != 0, "the owner has no lease"))
-            lab.ctl("config", "set", "storage.spill=true", code=0, timeout=300)
             lab.ctl("hosted", "set", "jobs", "--log", "short", code=0)
             kill_owner(jobs)
             workers.await_steps()

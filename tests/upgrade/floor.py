@@ -26,7 +26,7 @@ if [ "$4" != "cairnctl remote" ]; then
     [[ $4 == *" inspect" ]] || echo "$4" >> "$CAIRN_TEST/received"
     printf '\nformat tar.gz\ncairn %s\narchitecture amd64\n' "$INSTALLED"
 elif [ "$3" = old ]; then
-    echo "cairn-remote/1 OLDER+91183bf9"
+    echo "cairn-remote/1 OLDER+unknown"
     exec cat >> "$CAIRN_TEST/received"
 else
     exec "$3/cairnctl" remote

@@ -1,9 +1,11 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""full_log.py BUILD_DIR [--build-only]: release a5a34e5 could fill its log for good: there was no
-room to write again what counts in the oldest part, and a restart did not help. This release starts
-on such a log, makes it longer, and serves, with every record; also where a crash has interrupted
-that."""
+"""full_log.py BUILD_DIR: a node opens a stored log that is too full to compact, extends it, and
+serves every record, even if a crash has interrupted the extension.
+
+full_log.py BUILD_DIR_OF_RELEASE --write stores the fixture. Only the second release could fill its
+log in this way."""
+import json
 import os
 import shutil
 import struct
@@ -11,28 +13,21 @@ import sys
 from pathlib import Path
 
 sys.path.insert(1, str(Path(__file__).resolve().parents[1]))
-import release
-from harness.lab import Lab, crc32c, expect, main, note, until, version
+from harness.lab import ENGINE, crc32c, expect, main, note, until, version
 from harness.smoke.storage.devices import Device, run, text_of
+from stored_lab import BLOCK, FIXTURES, StoredLab
+
+FIXTURE = FIXTURES / f"full-log-{ENGINE}.tar.xz"
+KEYS, HOT, ROUNDS, ATTEMPTS = 43000, 500, 8, 10
+VALUE_BYTES = 800
+SIZE = "--nodes", 1, "--shards", 4, "--keys", 160000, "--wal-bytes", "64MiB"
+SUPERBLOCK = 128
 
 
-RELEASE = "a5a34e5"
-KEYS, HOT, ROUNDS, ATTEMPTS = 140000, 1000, 8, 10
-BLOCK, SUPERBLOCK = 4096, 128
-
-
-class OneNode(Lab):
-    """Its records are compared here; a history of them all would take the checker minutes."""
-
+class OneNode(StoredLab):
     def __init__(self, build):
         super().__init__(build)
         self.written = {}  # key: values that it may have: the last one stored, and open ones since
-
-    def recorded(self, args):
-        return list(map(str, args))
-
-    def log(self):
-        return os.path.join(self.dir, "node0", "data", "stream-0.wal")
 
     def takes(self, *args):
         return self.ctl("kv", "put", "after", "x", "--timeout", "2s", *args).code == 0
@@ -71,15 +66,15 @@ class OneNode(Lab):
 
 def hot(number):
     """Few keys, each many times."""
-    return [(f"key{i % HOT}", f"{number}-{i}".zfill(400)) for i in range(20 * HOT)]
+    return [(f"key{i % HOT}", f"{number}-{i}".zfill(VALUE_BYTES)) for i in range(20 * HOT)]
 
 
 def fill_up(lab):
     """Overwrites a few keys until the node stores nothing more. Returns False if compaction has
     kept up: it has then spread the other keys over the log, which is unlikely to fill any more."""
     lab.written.clear()
-    lab.up("--nodes", 1, "--keys", KEYS + KEYS // 7, "--wal-bytes", "64MiB")
-    left = lab.write([(f"key{i}", f"{i}".zfill(200)) for i in range(KEYS)])
+    lab.up(*SIZE)
+    left = lab.write([(f"key{i}", f"{i}".zfill(VALUE_BYTES)) for i in range(KEYS)])
     expect(left == 0, f"{left} of the first records were not stored")
     for number in range(ROUNDS):
         # Now and then something moves once more, and there is room for a moment.
@@ -90,7 +85,7 @@ def fill_up(lab):
         return False
     lab.restart(old=True)
     expect(not lab.takes(), "a restart of that release does not help")
-    note(f"{RELEASE}: full after {number + 1} times {20 * HOT} updates")
+    note(f"full after {number + 1} times {20 * HOT} updates")
     return True
 
 
@@ -115,7 +110,7 @@ def interrupted(path, copies):
 
 def on_a_device(lab, kept):
     """The log cannot grow: the node reports the fix in docs/guides/troubleshooting.md."""
-    path = lab.log()
+    path = str(lab.log())
     with Device(lab.path("disk"), os.path.getsize(kept)) as device:
         run("dd", f"if={kept}", f"of={device.name}", "bs=1M", "status=none")
         os.unlink(path)
@@ -131,17 +126,23 @@ def on_a_device(lab, kept):
     lab.ctl("lab", "kill", "all", code=0)
 
 
-def test(build, args):
-    old = release.build(RELEASE, build)
-    if args == ["--build-only"]:
-        return
-    with OneNode(old) as lab:
+def write(build):
+    with OneNode(build) as lab:
         expect(any(fill_up(lab) for _ in range(ATTEMPTS)), "the log is full")
-        lab.ctl("lab", "kill", "all", code=0)
+        lab.file("written.json").write_text(json.dumps(lab.written))
+        lab.store(FIXTURE, "written.json")
+
+
+def test(build, args):
+    if args == ["--write"]:
+        write(build)
+        return
+    with OneNode(build) as lab:
+        lab.up(*SIZE)
+        lab.load(FIXTURE)
+        lab.written = json.loads(lab.file("written.json").read_text())
         kept, size = lab.path("kept"), os.path.getsize(lab.log())
         shutil.copy(lab.log(), kept)
-        lab.bin = os.path.join(os.path.abspath(build), "mgmt")
-        lab.ctl_path = os.path.join(lab.bin, "cairnctl")
         if os.geteuid() == 0 and os.path.exists("/dev/loop-control"):
             on_a_device(lab, kept)
         for copies in (0, 1, None):
@@ -155,16 +156,11 @@ def test(build, args):
         expect(1 <= told <= 4, f"the node says so, once for each full log: {told} times")
         note(f"now {os.path.getsize(lab.log()) >> 10} KiB instead of {size >> 10}")
         for number in range(3):
-            left = lab.write([(f"key{i}", f"{number}-{i}".zfill(200)) for i in range(KEYS)])
+            left = lab.write([(f"key{i}", f"{number}-{i}".zfill(VALUE_BYTES)) for i in range(KEYS)])
             expect(left == 0, f"{left} records were not stored")
         lab.whole("written over")
         lab.restart()
         lab.whole("started again")
 
 
-if __name__ == "__main__":
-    try:
-        main(test)
-    except release.NoHistory as failure:
-        note(f"FAILED: {failure}")
-        sys.exit(1)
+main(test)

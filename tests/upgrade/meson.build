@@ -1,30 +1,28 @@
 # SPDX-License-Identifier: Apache-2.0
-# Upgrades from each release in releases.txt, and an upgrade by Debian packages.
+# Upgrades from the previous release, also by Debian packages, and the stored data of every release.
 if not meson.is_cross_build() and get_option('b_sanitize') == 'none'
   upgrade_programs = [cairn_check, cairnctl, cairnd, cairn_dataplane, cairn_recorder, cairn_switch,
     cairnutil]
   test('upgrade_releases', python, args: [files('upgrade.py'), meson.project_build_root(),
     '--build-only'], suite: ['smoke', 'upgrade'], priority: 1, is_parallel: false, timeout: 1200)
-  test('upgrade_full_log_release', python, args: [files('full_log.py'), meson.project_build_root(),
-    '--build-only'], suite: ['smoke', 'upgrade'], priority: 1, is_parallel: false, timeout: 1200)
   foreach engine : ['hermes', 'raft']
     test('upgrade_' + engine, python,
       args: [files('upgrade.py'), meson.project_build_root(), '--engine', engine], suite: ['smoke', 'upgrade'], is_parallel: false, timeout: 450,
       depends: [upgrade_programs, cairn_redis])
+    test('upgrade_absent_' + engine, python,
+      args: [files('upgrade.py'), meson.project_build_root(), '--engine', engine, '--absent'],
+      suite: ['smoke', 'upgrade'], is_parallel: false, timeout: 600,
+      depends: [upgrade_programs, cairn_redis])
+    test('upgrade_stored_clusters_' + engine, python,
+      args: [files('stored_clusters.py'), meson.project_build_root()], suite: ['smoke', 'upgrade'],
+      env: ['CAIRN_SMOKE_ENGINE=' + engine, 'CAIRN_SMOKE_TOLERANT=1'], is_parallel: false,
+      timeout: 900, depends: product)
     test('upgrade_full_log_' + engine, python, args: [files('full_log.py'), meson.project_build_root()],
       suite: ['smoke', 'upgrade'], env: ['CAIRN_SMOKE_ENGINE=' + engine],
       is_parallel: false, timeout: 900, depends: upgrade_programs)
-    test('upgrade_stored_log_' + engine, python,
-      args: [files('stored_log.py'), meson.project_build_root()], suite: ['smoke', 'upgrade'],
-      env: ['CAIRN_SMOKE_ENGINE=' + engine], is_parallel: false, timeout: 120,
-      depends: upgrade_programs)
     test('upgrade_secure_' + engine, python, args: [files('secure.py'), meson.project_build_root()],
       suite: ['smoke', 'upgrade'], env: ['CAIRN_SMOKE_ENGINE=' + engine, 'CAIRN_SMOKE_TOLERANT=1'],
       is_parallel: false, timeout: 300, depends: [upgrade_programs, cairn_redis, cairn_shared])
-    test('upgrade_old_backup_' + engine, python,
-      args: [files('old_backup.py'), meson.project_build_root()],
-      suite: ['smoke', 'upgrade'], env: ['CAIRN_SMOKE_ENGINE=' + engine, 'CAIRN_SMOKE_TOLERANT=1'],
-      is_parallel: false, timeout: 300, depends: upgrade_programs)
     test('upgrade_witness_copies_' + engine, python,
       args: [files('witness_copies.py'), meson.project_build_root()],
       suite: ['smoke', 'upgrade'], env: ['CAIRN_SMOKE_ENGINE=' + engine, 'CAIRN_SMOKE_TOLERANT=1'],
@@ -40,10 +38,9 @@ if not meson.is_cross_build() and get_option('b_sanitize') == 'none'
   test('upgrade_stored_backups', python,
     args: [files('stored_backups.py'), meson.project_build_root()], suite: ['smoke', 'upgrade'],
     depends: cairnutil)
-  test('upgrade_offload', python,
-    args: [files('../smoke/cluster/offload.py'), meson.project_build_root(), 'upgrade'],
-    suite: ['smoke', 'upgrade'], is_parallel: false, timeout: 300,
-    depends: [upgrade_programs, cairn_bench])
+  test('upgrade_stored_settings', python,
+    args: [files('stored_settings.py'), meson.project_build_root()], suite: ['smoke', 'upgrade'],
+    depends: cairnd)
   # These tests of the previous release use the commands, settings and JSON that scripts rely on.
   foreach name, words : {
     'commands': ['smoke_bad_input', 'smoke_capacity', 'smoke_claims', 'smoke_cluster',

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""release.py: earlier releases, built from this repository's history, once per build folder."""
+"""release.py: the previous release, built from this repository's history, once per build folder."""
 import fcntl
 import os
 import re
@@ -10,7 +10,7 @@ HERE = os.path.dirname(os.path.abspath(__file__))
 ROOT = os.path.dirname(os.path.dirname(HERE))
 TARGETS = ["mgmt/cairnctl", "mgmt/cairnd", "mgmt/cairn-dataplane", "mgmt/cairn-switch",
            "mgmt/cairnutil"]
-RECORDERS = ["tests/cluster/cairn-recorder", "tests/rig2/cairn-recorder"]  # now, and before
+RECORDER = "tests/cluster/cairn-recorder"
 
 
 class NoHistory(Exception):
@@ -53,12 +53,6 @@ def source(commit, folder):
         raise NoHistory(f"git archive {commit} ended with {archive.returncode}")
 
 
-def recorder(folder):
-    """cairn-recorder in a folder of this or an earlier release: sources, or what was built."""
-    return next(path for path in RECORDERS
-                if os.path.isdir(os.path.join(folder, os.path.dirname(path))))
-
-
 def build(commit, beside):
     """The build folder of that release; made when it is not there, or not whole."""
     top = os.path.join(os.path.dirname(os.path.abspath(beside)), "releases", commit)
@@ -82,11 +76,9 @@ def build_in(top, commit):
     shutil.rmtree(top, ignore_errors=True)
     source(commit, os.path.join(top, "source"))
     log = os.path.join(top, "log")
-    checker = "perf/check" if os.path.isdir(f"{top}/source/perf/check") else "tests/check"
     with open(log, "w") as f:
         for command in (["meson", "setup", out, os.path.join(top, "source")],
-                        ["ninja", "-C", out, *TARGETS, f"{checker}/cairn-check",
-                         recorder(os.path.join(top, "source"))]):
+                        ["ninja", "-C", out, *TARGETS, "perf/check/cairn-check", RECORDER]):
             if subprocess.run(command, stdout=f, stderr=f, check=False).returncode:
                 raise RuntimeError(f"{' '.join(command[:2])} of release {commit} failed: see {log}")
     with open(done, "w"):

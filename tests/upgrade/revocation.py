@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""revocation.py BUILD_DIR [BUILD_DIR_OF_0.2.0]: a revoked client stays revoked through an
-upgrade from 0.2.0, restarts, a partition, stale copies, a restore, an unsafe recovery and a node
+"""revocation.py BUILD_DIR [BUILD_DIR_OF_PREVIOUS_RELEASE]: a revoked client stays revoked through
+an upgrade, restarts, a partition, stale copies, a restore, an unsafe recovery and a node
 replacement. Each node has its own key file, as on separate machines."""
 import os
 import re
@@ -83,7 +83,7 @@ class Cluster(Lab):
 
 
 def upgrade(lab, build):
-    """Node 2 is down during a revocation under 0.2.0, and is upgraded with its outdated file."""
+    """Node 2 is down during a revocation, and is upgraded with its outdated file."""
     for node in lab.live:
         shutil.copy(Path(lab.dir, "cluster.keys"), lab.file(node))
         config = lab.config(node)
@@ -93,14 +93,10 @@ def upgrade(lab, build):
     for name in ("good", "before", "added", "down", "apart", "restored", "recovered",
                  "replaced"):
         lab.add(0, name)
-    for node in 1, 2:
-        lab.at(node, "keys", "install", lab.file(0))
     shutil.copy(lab.file(0), lab.path("stale"))
-    lab.verify("0.2.0")
+    lab.verify("the previous release")
     lab.ctl("lab", "kill", 2, code=0)
-    lab.at(0, "client", "remove", "before")
-    lab.at(1, "keys", "install", lab.file(0))
-    lab.revoked.append("before")
+    lab.remove(0, "before")
     lab.ctl("lab", "kill", "all", code=0)
     lab.ctl_path = os.path.join(build, "mgmt", "cairnctl")
     lab.ctl("lab", "start", code=0)
@@ -220,9 +216,8 @@ def missed_rotation(lab):
 
 def test(build, args):
     build = os.path.abspath(build)
-    old = args[0] if args else release.build("35ea50a0", build)
-    if not os.path.exists(os.path.join(old, "mgmt", "cairn-redis")):
-        subprocess.run(["ninja", "-C", old, "mgmt/cairn-redis"], check=True, capture_output=True)
+    old = args[0] if args else release.build_targets(release.previous(build), build,
+                                                     "mgmt/cairn-redis")
     with Cluster(old) as lab:
         lab.up("--secure", "--shards", 2, "--keys", 20000, "--wal-bytes", "32MiB")
         prober = threading.Thread(target=lab.probe)

@@ -1,14 +1,14 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""upgrade.py BUILD_DIR [--engine E] [--release COMMIT] [--build-only]: a cluster of an earlier
-release is upgraded to this one, as docs/guides/upgrades.md describes it.
+"""upgrade.py BUILD_DIR [--engine E] [--absent] [--build-only]: a cluster of the previous release
+is upgraded to this one, as docs/guides/upgrades.md describes it.
 
-From release 0.3.0 on, that happens node by node, under load from programs that use the old and the
-new libcairn; the last node's cairnd before its dataplane. Nothing acknowledged is lost, every
-history is linearizable, transfers keep their total, and writes never stop for longer than the node
-that is upgraded needs to come back. The cluster version rises only at the end.
+That happens node by node, under load from programs that use the old and the new libcairn; the last
+node's cairnd before its dataplane. Nothing acknowledged is lost, every history is linearizable,
+transfers keep their total, and writes never stop for longer than the node that is upgraded needs
+to come back. The cluster version rises only at the end.
 
-An older cluster refuses a single upgraded node, and keeps its data when all nodes are upgraded."""
+With --absent, one node is down while the others are upgraded."""
 import argparse
 import os
 import signal
@@ -26,20 +26,15 @@ from harness.txn_steps import Coordinator  # noqa: E402
 from mixed_transfers import MixedTransfers  # noqa: E402
 
 RECORDS, RATE = 3000, 400
-# The cluster versions of the releases that support a rolling upgrade, and of this one.
-ROLLING = {"f6744389": "0.3.0", "d38f477e": "0.4.0", "39f82e9f": "0.5.0", "91183bf9": "0.6.0",
-           "2e5f409d": "0.7.0"}
-NEW = "0.8.0"
-BEFORE_TXN = ["b6a775a", "a5a34e5", "f2941333"]
+OLD, NEW = "0.7.0", "0.8.0"  # the cluster versions
 
 
 class Cluster(Rig):
     """Begins with the programs of the old release."""
 
-    def __init__(self, old, new, engine):
-        super().__init__(old, engine=engine)
+    def __init__(self, old, new, engine, nodes=3):
+        super().__init__(old, nodes=nodes, engine=engine)
         self.old, self.new = old, new
-        self.recorder_path = os.path.join(old, release.recorder(old))
 
     def use_new_ctl(self):
         self.bin = os.path.join(self.new, "mgmt")
@@ -174,41 +169,61 @@ def no_way_back(cluster, node):
     cluster.healthy()
 
 
-def stop_all(cluster):
+def start(cluster):
+    """Starts the old release, and returns a load for each release's libcairn."""
     cluster.start_lab()
     cluster.healthy()
     cluster.load_records(RECORDS, 100, "before")
-    cluster.use_new_ctl()
-    cluster.stop(2)
-    cluster.ctl("lab", "start", 2, "--wait", "1s")
-    until(lambda: "CAIRN-0154" in cluster.ctl("health", *cluster.socket(2)).err, 30,
-          "the upgraded node reports that it refuses its peers")
-    until(lambda: "stop all nodes" in cluster.ctl("events", *cluster.socket(2)).out, 30,
-          "its events name the fix")
-    cluster.load_records(RECORDS, 100, "during", nodes=(0, 1))
-    for node in range(3):
-        cluster.stop(node)
-    cluster.start_nodes()
-    cluster.healthy()
-    for node in range(3):
-        cluster.check_records("before", node)
-        cluster.check_records("during", node)
-    until(lambda: cluster.version(0) == (NEW, []), 20, "the version has risen")
-    done = cluster.old_ctl("kv", "put", "old", "client")
-    expect(done.returncode == 0, f"the old client writes: {done}")
-    deadlines(cluster)
-    transactions(cluster)
-    old_client_waits(cluster)
-
-
-def run(cluster, version):
-    cluster.start_lab()
-    cluster.healthy()
-    cluster.load_records(RECORDS, 100, "before")
-    loads = [cluster.new_load(os.path.join(build, release.recorder(build)), RATE, seed)
+    loads = [cluster.new_load(os.path.join(build, release.RECORDER), RATE, seed)
              for seed, build in ((1, cluster.old), (2, cluster.new))]
     for load in loads:
         load.more(200)
+    return loads
+
+
+def finish(cluster, loads):
+    """Returns the operations of the loads."""
+    cluster.load_records(RECORDS, 100, "after")
+    until(lambda: cluster.ctl("cluster", "verify").code == 0, 30, "the replicas are equal")
+    for load in loads:
+        load.stop()
+    return [o for load in loads for o in read_history(load.history)]
+
+
+def run_with_absent_node(cluster, returns_upgraded):
+    """The absent node holds the version back, and then receives the writes that it has missed."""
+    loads = start(cluster)
+    *present, absent = range(cluster.nodes_count)
+    cluster.ctl("lab", "kill", absent, code=0)
+    cluster.word_is("DEGRADED", seconds=30)
+    cluster.use_new_ctl()
+    for node in present:
+        cluster.upgrade(node)
+        until(lambda: all(cluster.state(n) == "SERVING" for n in present) and
+              cluster.ctl("kv", "put", "timed-probe", node, "--node", node).code == 0, 60,
+              f"node {node} serves")
+        for load in loads:
+            load.more(100)
+    cluster.load_records(RECORDS, 100, "during", nodes=present)
+    until(lambda: cluster.version(0) == (OLD, [absent]), 20, "the absent node holds the version")
+    expect("CAIRN-0155" in cluster.ctl("status", *cluster.socket(0)).err, "a notice names it")
+    if returns_upgraded:
+        cluster.ctl("lab", "start", absent, code=0)
+    else:
+        done = cluster.old_ctl("lab", "start", absent)
+        expect(done.returncode == 0, f"the old release starts: {done}")
+        cluster.healthy()
+        cluster.check_records("during", absent)
+        expect(cluster.version(0) == (OLD, [absent]), f"held back: {cluster.version(0)}")
+        cluster.upgrade(absent)
+    cluster.healthy()
+    until(lambda: cluster.version(0) == (NEW, []), 20, "the version has risen")
+    cluster.check_records("during", absent)
+    return finish(cluster, loads)
+
+
+def run(cluster):
+    loads = start(cluster)
     transfers = [MixedTransfers(cluster)]
     working = loads + transfers
     leader = cluster.view_leader()
@@ -220,9 +235,10 @@ def run(cluster, version):
              step(cluster, f"node {second} upgraded", lambda: cluster.upgrade(second), working)]
     steps.append(step(cluster, f"node {second} downgraded and upgraded",
                       lambda: downgrade_and_return(cluster, second), working))
-    expect(cluster.version(first) == (version, [third]), f"held back: {cluster.version(first)}")
+    expect(cluster.version(first) == (OLD, [third]), f"held back: {cluster.version(first)}")
     expect("CAIRN-0155" in cluster.ctl("status", *cluster.socket(first)).err, "a notice says so")
     transactions(cluster)
+    old_client_waits(cluster)
     deadlines(cluster)
     redis_commands(cluster, first)
     steps.append(step(cluster, f"node {third} upgraded",
@@ -232,17 +248,13 @@ def run(cluster, version):
         load.check()
     deadlines(cluster)
     transactions(cluster)
-    cluster.load_records(RECORDS, 100, "after")
-    until(lambda: cluster.ctl("cluster", "verify").code == 0, 30, "the replicas are equal")
-    for load in loads:
-        load.stop()
-    return steps, [o for load in loads for o in read_history(load.history)]
+    return steps, finish(cluster, loads)
 
 
 def judge(cluster, steps, operations):
     """Nothing lost, and no stop of writes longer than the node's own absence."""
     text, acked = cluster.verdict(operations)
-    for node in range(3):
+    for node in range(cluster.nodes_count):
         cluster.check_records("before", node)
         cluster.check_records("after", node)
     note(f"  {text}, {acked} acknowledged writes")
@@ -268,29 +280,23 @@ def main():
     p = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     p.add_argument("build")
     p.add_argument("--engine", choices=("hermes", "raft"), default="hermes")
-    p.add_argument("--release", help="a commit, or 'last'; else all of releases.txt")
-    p.add_argument("--build-only", action="store_true", help="build the releases, no more")
+    p.add_argument("--absent", action="store_true", help="upgrade while one node is down")
+    p.add_argument("--build-only", action="store_true", help="only build the previous release")
     args = p.parse_args()
-    releases = release.releases()
-    if args.release:
-        releases = releases[-1:] if args.release == "last" else [(args.release, "")]
-    for commit, what in releases:
-        old = release.build(commit, args.build)
-        gateway = os.path.join(old, "mgmt", "cairn-redis")
-        if commit not in BEFORE_TXN and not os.path.exists(gateway):  # its labs start it
-            subprocess.run(["ninja", "-C", old, "mgmt/cairn-redis"], check=True,
-                           capture_output=True)
-        if args.build_only:
-            continue
-        note(f"from {commit} ({what}), engine {args.engine}")
-        with Cluster(old, os.path.abspath(args.build), args.engine) as cluster:
-            if commit not in ROLLING:
-                stop_all(cluster)
-                continue
-            steps, operations = run(cluster, ROLLING[commit])
-            judge(cluster, steps, operations)
-            restart_all(cluster)
-            no_way_back(cluster, 0)
+    new = os.path.abspath(args.build)
+    old = release.build_targets(release.previous(new), new, "mgmt/cairn-redis")
+    if args.build_only:
+        return
+    if args.absent:
+        # Three nodes lose their majority during each restart, and five keep it.
+        for nodes, returns_upgraded in (3, False), (5, True):
+            with Cluster(old, new, args.engine, nodes) as cluster:
+                judge(cluster, [], run_with_absent_node(cluster, returns_upgraded))
+        return
+    with Cluster(old, new, args.engine) as cluster:
+        judge(cluster, *run(cluster))
+        restart_all(cluster)
+        no_way_back(cluster, 0)
 
 
 try:

@@ -33,7 +33,7 @@ def expect_one_copy(lab):
 
 
 def test(build, args):
-    old_build = args[0] if args else release.build("2e5f409d", os.path.abspath(build))
+    old_build = args[0] if args else release.build(release.previous(build), build)
     with Lab(old_build) as lab:
         lab.up("--witness", "--keys", 20000, "--wal-bytes", "16MiB")
         expect(cluster(lab)["copies_min"] == 1, "release 0.7.0 chooses one copy")

@@ -1,8 +1,7 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""offload.py BUILD_DIR [upgrade [OLD_BUILD_DIR]]: segmentation offload is used where a path carries
-it, and no request fails where it does not. With "upgrade", the cluster starts on the previous
-release instead. Needs root and nft."""
+"""offload.py BUILD_DIR: segmentation offload is used where a path carries it, and no request fails
+where it does not. Needs root and nft."""
 import contextlib
 import os
 import re
@@ -14,7 +13,6 @@ sys.path.insert(1, str(Path(__file__).resolve().parents[2]))
 from harness.cabling import config, enable_offload, run
 from harness.lab import ENGINE, Lab, expect, main, note, until
 from harness.namespaces import isolate
-from harness.upgrade import release
 
 NODES = range(3)
 CLIENT = None  # in place of a node: the namespace of this script and its clients
@@ -202,35 +200,18 @@ def check_restarts(lab):
     expect(not load(lab, CAIRN_GSO="off")[2][OFFLOADED], "CAIRN_GSO=off disables it")
 
 
-def old_client(lab, old):
-    text = "".join(f"old{i}\t{i:0800}\n" for i in range(5000))
-    subprocess.run([os.path.join(old, "mgmt", "cairnctl"), "kv", "import", "-"], input=text,
-                   text=True, env=lab.env, capture_output=True, check=True, timeout=120)
-
-
-def test(build, args):
+def test(build, _args):
     isolate()
     os.environ["CAIRN_TRANSPORT"] = "udp"  # shared memory would bypass the device
-    old = args and (args[1] if args[1:] else release.build("f6744389", build))  # has no trains
     with Lab(build) as lab:
-        new_ctl = lab.ctl_path
-        if old:
-            lab.ctl_path = os.path.join(old, "mgmt", "cairnctl")
         lab.ctl("lab", "up", "--engine", ENGINE, "--timers", TIMERS, "--links", "veth",
                 "--shards", 4, "--wal-bytes", "64MiB", "--keys", 20000, code=0)
         enable_offload(lab.description()["bridge"])
         restart(lab, NODES, "udp:")
-        if not old:
-            in_use(lab, "one worker")
-            check_faults(lab)
-            check_networks(lab)
-            check_restarts(lab)
-            return
-        lab.ctl_path = new_ctl
-        for node in NODES:
-            restart(lab, [node], "udp:")
-            old_client(lab, old)
-            in_use(lab, f"node {node} upgraded", NODES[:node + 1])
+        in_use(lab, "one worker")
+        check_faults(lab)
+        check_networks(lab)
+        check_restarts(lab)
 
 
 main(test)
