@@ -299,12 +299,14 @@ static void tell_copies(const struct cluster_look *look, const struct reasons *r
 		     "the node will vote again after catching up");
 }
 
-static void tell_outdated(const struct cluster_look *look, const struct reasons *r)
+/* Returns the nodes that this node refuses. */
+static uint8_t tell_outdated(const struct cluster_look *look, const struct reasons *r)
 {
 	const struct membership_state *s = cluster_agreed(look);
 	uint8_t logged = look->service->peer[look->service->node].version_logged;
 	uint8_t required = (uint8_t)max_u32(max_u32(s->version, logged), RELEASE_FLOOR);
 	char name[NODE_TEXT_BYTES];
+	uint8_t refused = 0;
 
 	for (uint8_t n = 0; n < NODES_MAX; n++) {
 		const struct control_peer *p = &look->service->peer[n];
@@ -315,7 +317,9 @@ static void tell_outdated(const struct cluster_look *look, const struct reasons 
 		     "%s is refused: it runs release %s, but %s or later is required",
 		     cluster_node_text(s, n, name), release_name(p->release),
 		     release_name(required));
+		refused |= (uint8_t)(1u << n);
 	}
+	return refused;
 }
 
 void cluster_version_notice(const struct cluster_look *look, cluster_warn *warn, void *context)
@@ -355,11 +359,14 @@ static void tell_evidence(const struct cluster_look *look, const struct reasons 
 void cluster_reasons(const struct cluster_look *look, cluster_warn *warn, void *context)
 {
 	struct reasons r = { warn, context, NODES_MAX };
+	uint8_t refused;
 
 	if (!look->service)
 		return;
-	tell_outdated(look, &r);
+	refused = tell_outdated(look, &r);
 	tell_evidence(look, &r);
+	if (refused != 0 && !raft_conf_quorum(&look->service->conf, (uint8_t)~refused))
+		return; /* the fix for a lost quorum would suggest an unsafe recovery */
 	if (cluster_in(look->service->evidence, look->service->node))
 		return; /* what it knows of the others is out of date */
 	if (cluster_agreed(look)->revision == 0 && look->service->forgot) {

@@ -273,6 +273,32 @@ static void drained_node_without_a_shard_vote_is_reported(void **state)
 	}
 }
 
+static void warn_no_quorum(void *context, enum problem_id id, const char *text, uint8_t about)
+{
+	(void)about;
+	(void)text;
+	*(bool *)context |= id == PROBLEM_NO_QUORUM;
+}
+
+/* A node that was upgraded too early must not suggest that the majority is lost. */
+static void refused_majority_is_no_lost_quorum(void **state)
+{
+	struct config config = { .timers_detect_us = 30000 };
+	struct control_status s = three_members(2);
+	struct cluster_look look = { .config = &config, .service = &s };
+	enum problem_id last = PROBLEM_NO_QUORUM;
+	bool lacks_quorum = false;
+
+	(void)state;
+	s.leader = NODES_MAX;
+	s.peer[1].outdated = true;
+	cluster_reasons(&look, warn_no_quorum, &lacks_quorum);
+	assert_true(lacks_quorum);
+	s.peer[2].outdated = true;
+	cluster_reasons(&look, warn_any, &last);
+	assert_int_equal(last, PROBLEM_OUTDATED_NODE);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -282,6 +308,7 @@ int main(void)
 		cmocka_unit_test(few_copies),
 		cmocka_unit_test(unverified_members_are_not_healthy),
 		cmocka_unit_test(begun_anew),
+		cmocka_unit_test(refused_majority_is_no_lost_quorum),
 		cmocka_unit_test(late_nodes_are_named),
 	};
 
