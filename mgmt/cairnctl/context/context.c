@@ -142,9 +142,13 @@ bool context_is_valid(const json_t *context)
 	bool has_schema = strcmp(ask_text(context, "schema", ""), CONTEXT_SCHEMA) == 0;
 	bool has_nodes = json_array_size(nodes) > 0 && json_array_size(nodes) <= NODES_MAX;
 
-	for (size_t i = 0; i < json_array_size(nodes); i++)
-		if (!is_host(ask_text(json_array_get(nodes, i), "host", "")))
+	for (size_t i = 0; i < json_array_size(nodes); i++) {
+		const json_t *node = json_array_get(nodes, i);
+
+		if (!json_is_integer(json_object_get(node, "node")) ||
+		    !is_host(ask_text(node, "host", "")))
 			return false;
+	}
 	return has_schema && has_nodes && ask_text(context, "cluster", "")[0];
 }
 

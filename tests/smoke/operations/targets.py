@@ -273,6 +273,13 @@ def check_ssh_errors(desk):
             expect("cairnd" not in errors and "running" not in errors, errors)
 
 
+def check_import(desk):
+    """A node ID that is not a number must not be read as 0."""
+    text = json.dumps({"schema": "cairn.context/1", "name": "edited", "cluster": "a1",
+                       "nodes": [{"node": "1", "name": "node1", "host": "edited"}]})
+    desk.error("is not a context", 2, "context", "import", "-", data=text)
+
+
 def test(build, _args):
     for directory in filter(os.path.isdir, ("/run", "/var/tmp", "/etc/cairn")):
         subprocess.run(["mount", "-t", "tmpfs", "none", directory], check=True)
@@ -280,6 +287,7 @@ def test(build, _args):
     with Desk(build) as desk:
         check_no_target(desk)
         check_ssh_errors(desk)
+        check_import(desk)
         with desk.cluster(desk.path("production")) as production:
             desk.ctl("context", "set", "production", "production", code=0)
             desk.ctl("kv", "put", "key", "production", code=0)
