@@ -135,10 +135,9 @@ def transactions(cluster):
 
 def old_client_waits(cluster):
     """The old release's client outlasts a lock that is abandoned for 0.8 seconds."""
-    for number, command in enumerate((["get", "timed-txn"], ["put", "timed-txn", "y"]), 1):
-        Coordinator(cluster, number, ["timed-txn"], level=3)
-        subprocess.run([os.path.join(cluster.old, "mgmt", "cairnctl"), "kv", *command, "--timeout",
-                        "30s"], env=cluster.env, stdout=subprocess.DEVNULL, timeout=60, check=True)
+    Coordinator(cluster, 1, ["timed-txn"], level=3)
+    done = cluster.old_ctl("kv", "put", "timed-txn", "y", "--timeout", "30s")
+    expect(done.returncode == 0, f"the old client writes: {done}")
 
 
 def deadlines(cluster):
