@@ -202,6 +202,8 @@ def check_disks(lab, release):
 def check_restore(lab, release, files):
     lab.up(*SIZE, "--for-backup", files[-1])
     lab.out("backups", "restore", *files)
+    if files[0].suffix == ".age":  # the lab is then secured, and its databases need a password
+        lab.out("keys", "set", "--clients", "optional", *lab.socket(0))
     lab.expect_out("stored", "kv", "get", "later")
     for kind in contents(release):
         kind.check(lab)
