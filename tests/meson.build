@@ -34,6 +34,10 @@ if not meson.is_cross_build()
     suite: 'packaging')
   test('compare', python, args: files('unit/test_compare.py'), suite: 'unit',
     env: {'PYTHONPATH': meson.project_source_root() / 'perf/scenarios'})
+  if build_benchmarks
+    test('breadth', python, args: [files('unit/test_breadth.py'), cairn_redis, paced_load],
+      suite: 'unit', env: {'PYTHONPATH': meson.project_source_root() / 'perf/scenarios'})
+  endif
   test('published_figures', python, args: [files('../perf/scenarios/publish.py'), '--check'],
     suite: 'unit')
 

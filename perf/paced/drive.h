@@ -20,6 +20,12 @@ struct drive {
 	uint32_t connections;		  /* Redis: for reads, and as many again for writes */
 	uint32_t pipeline; /* Redis: if not 0, a connection sends this many requests of any kind */
 	uint32_t replicas; /* Redis: that each pipeline of writes waits for */
+
+	/* Only for drive_template and drive_calls. */
+	const char *input; /* the contents of a file, followed by a NUL */
+	size_t input_bytes;
+	uint32_t items, subscribers;
+	bool reconnects, uses_tls;
 };
 
 /* Uses one libcairn handle, and submits each request as it arrives. */
@@ -28,6 +34,9 @@ void drive_cairn(const struct drive *d, struct schedule *s);
 /* Without `pipeline`, each idle connection sends all queued requests of its kind together. */
 void drive_redis(const struct drive *d, struct schedule *s);
 void drive_memcached(const struct drive *d, struct schedule *s);
+
+/* Each of the connections repeats the Redis commands of the input, and checks their replies. */
+void drive_template(const struct drive *d, struct schedule *s);
 
 /* These run their own closed loops, with s->in_flight clients or requests. */
 void drive_ranges(const struct drive *d, struct schedule *s);

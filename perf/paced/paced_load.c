@@ -1,5 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The load generator of perf/scenarios, which gives every system the same schedule. */
+#include <errno.h>
+#include <stdio.h>
 #include <sys/prctl.h>
 
 #include "perf/paced/drive.h"
@@ -8,7 +10,8 @@
 static const char usage[] =
 	"usage: paced_load DRIVER ADDRESS [NAME=VALUE...]\n"
 	"Drivers: cairn, redis, memcached, ranges, service, flood, neighbour, echo, reflect, "
-	"floor, control\n"
+	"floor, control,\n"
+	"         template\n"
 	"  load=NAME      Redis: multi (MULTI and EXEC), merged (MGET or MSET), queue (LPUSH and\n"
 	"                 RPOP) or absent. The drivers ranges, service and flood have their own.\n"
 	"  rate=R         Poisson arrivals per second (default: a closed loop)\n"
@@ -26,7 +29,10 @@ static const char usage[] =
 	"                 Redis: every SET has this TTL\n"
 	"  pipeline=N     Redis: each connection repeats a pipeline of N reads and writes\n"
 	"  connections=N  Redis: for reads, and for writes (default 1)\n"
-	"  replicas=N     Redis: WAIT for N replicas after writes";
+	"  replicas=N     Redis: WAIT for N replicas after writes\n"
+	"  input=FILE     template: the commands and their replies\n"
+	"  items=N        template: fields of a hash\n"
+	"  subscribers=N, reconnect=1, tls=1  template: see drive_template.c";
 
 /* Returns the value of a setting, or NULL, and removes it from the NULL-terminated list. */
 static const char *take(char **words, const char *name)
@@ -50,6 +56,20 @@ static double number(char **words, const char *name, double standard, double min
 	return text ? outcome_number(text, min, max) : standard;
 }
 
+static void read_input(const char *path, struct drive *d)
+{
+	static char input[32 << 20];
+	FILE *file = fopen(path, "rb");
+
+	if (!file)
+		outcome_fail("%s: %s", path, strerror(errno));
+	d->input = input;
+	d->input_bytes = fread(input, 1, sizeof(input) - 1, file);
+	if (!feof(file))
+		outcome_fail("%s is unreadable, or larger than 32 MiB", path);
+	fclose(file);
+}
+
 static void parse(char **words, struct drive *d, struct schedule *s)
 {
 	s->rate = number(words, "rate", 0, 1, 1e7);
@@ -71,6 +91,13 @@ static void parse(char **words, struct drive *d, struct schedule *s)
 	d->polls = number(words, "poll", 0, 0, 1) != 0;
 	d->connections = (uint32_t)number(words, "connections", 1, 1, DRIVE_CONNECTIONS_MAX);
 	d->replicas = (uint32_t)number(words, "replicas", 0, 0, 9);
+	d->items = (uint32_t)number(words, "items", 1, 1, 1e7);
+	d->subscribers = (uint32_t)number(words, "subscribers", 0, 0, DRIVE_CONNECTIONS_MAX);
+	d->reconnects = number(words, "reconnect", 0, 0, 1) != 0;
+	d->uses_tls = number(words, "tls", 0, 0, 1) != 0;
+	const char *input = take(words, "input");
+
+	read_input(input ? input : "/dev/null", d);
 	if (*words)
 		outcome_fail("'%s' is unknown or repeated\n%s", *words, usage);
 }
@@ -101,7 +128,7 @@ int main(int argc, char **argv)
 			{ "service", drive_service },	  { "flood", drive_flood },
 			{ "neighbour", drive_neighbour }, { "floor", drive_floor },
 			{ "echo", drive_echo },		  { "reflect", drive_reflect },
-			{ "control", drive_control } };
+			{ "control", drive_control },	  { "template", drive_template } };
 	static struct schedule schedule;
 
 	for (size_t i = 0; argc >= 3 && i < ARRAY_LEN(drivers); i++) {

@@ -117,6 +117,25 @@ void schedule_record(struct schedule *s, uint64_t sent_ns)
 	pthread_mutex_unlock(&mutex);
 }
 
+void schedule_run_phases(struct schedule *s, void (*run)(struct schedule *s))
+{
+	const double phases[] = { s->warmup, s->secs };
+
+	s->warmup = 0;
+	s->in_flight = 0;
+	for (size_t i = 0; i < ARRAY_LEN(phases); i++) {
+		s->secs = phases[i];
+		schedule_start(s);
+		s->now_ns = s->begin_ns;
+		run(s);
+	}
+}
+
+uint32_t schedule_random(struct schedule *s, uint32_t bound)
+{
+	return (uint32_t)(draw(&s->random) % bound);
+}
+
 uint64_t schedule_sleep_ns(const struct schedule *s, bool can_send)
 {
 	if (s->pending != 0 && (s->rate == 0 || !can_send || s->next_ns >= s->end_ns))

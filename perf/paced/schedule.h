@@ -69,6 +69,15 @@ void schedule_finish(struct schedule *s, enum schedule_kind kind, uint64_t arriv
 bool schedule_is_running(const struct schedule *s);
 void schedule_record(struct schedule *s, uint64_t sent_ns);
 
+/*
+ * Calls `run` for the warm-up and again for the measurement. It must draw its first requests at
+ * s->begin_ns and finish all that it draws, so even a request that outlasts a phase counts in full.
+ */
+void schedule_run_phases(struct schedule *s, void (*run)(struct schedule *s));
+
+/* Returns a random number below `bound`. */
+uint32_t schedule_random(struct schedule *s, uint32_t bound);
+
 /* Returns how long the driver may sleep. It need not wake for arrivals that it cannot send. */
 uint64_t schedule_sleep_ns(const struct schedule *s, bool can_send);
 

@@ -184,6 +184,10 @@ if build_benchmarks
     args: [files('operations/bench_latency.py'), meson.project_build_root()],
     suite: ['smoke', 'operations'], depends: programs + load_generators, is_parallel: false,
     timeout: 600)
+  test('smoke_bench_breadth', python,
+    args: [files('operations/bench_breadth.py'), meson.project_build_root()],
+    suite: ['smoke', 'operations'], depends: programs + load_generators, is_parallel: false,
+    timeout: 600)
 endif
 test('smoke_bad_node', bash, args: [files('operations/bad_node.sh'), meson.project_build_root() / 'mgmt'],
   suite: ['smoke', 'operations'], depends: programs, is_parallel: false, timeout: 120)
