@@ -3,7 +3,7 @@
 # separate library, because the simulator supplies its own.
 storage_sources = files('blob_pool.c', 'body.c', 'crc_long.c', 'key_index.c', 'pace.c', 'record.c',
   'key_order.c', 'schedule.c', 'spill.c', 'spill_io.c',
-  'store.c', 'store_reader.c', 'superblock.c', 'superblock_form.c', 'wal.c',
+  'store.c', 'store_list.c', 'store_reader.c', 'superblock.c', 'superblock_form.c', 'wal.c',
   'wal_read.c', 'wal_recover.c', 'wal_scrub.c', 'wal_segment.c')
 storage_lib = static_library('storage', storage_sources, dependencies: replication_dep)
 storage_dep = declare_dependency(link_with: storage_lib, dependencies: replication_dep)

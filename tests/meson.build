@@ -170,6 +170,7 @@ unit_tests = [
   {'name': 'body', 'deps': storage_dep},
   {'name': 'key_order', 'deps': storage_dep},
   {'name': 'store', 'deps': storage_dep},
+  {'name': 'store_list', 'deps': [storage_dep, dependency('threads')]},
   {'name': 'store_reader', 'deps': [storage_dep, dependency('threads')]},
   {'name': 'superblock', 'deps': [storage_dep, sim_disk_dep]},
   {'name': 'budget', 'deps': storage_dep},

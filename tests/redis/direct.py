@@ -137,6 +137,43 @@ def commands(lab):
         client.says(Error("NOPERM"), "MGET", "other:1", key)
 
 
+def scan_all(clients, *options):
+    """Returns the keys of a SCAN whose calls go to the clients in turn."""
+    cursor, found = b"0", []
+    for client in itertools.cycle(clients):
+        cursor, keys = client("SCAN", cursor, *options)
+        found += keys
+        if cursor == b"0":
+            return sorted(found)
+
+
+def listing(lab):
+    node, _ = await_direct(lab)
+    names = [b"", b".redis/own", b"long" * 300, *(b"listed:%d" % i for i in range(3000))]
+    with Client(lab.redis(node)) as client, Client(lab.redis((node + 1) % 3)) as other:
+        client.says("OK", "FLUSHALL")
+        for database in 7, 0:
+            client.says("OK", "SELECT", database)
+            other.says("OK", "SELECT", database)
+            client.many([("SET", name, "x" * (i % 3 * 700), *(("EX", 1000) if i % 2 else ()))
+                         for i, name in enumerate(names)])
+            other.many([("SET", "deleted", 1), ("DEL", "deleted"), ("SET", "expired", 1, "PX", 1)])
+            until(lambda: client("PTTL", "expired") == -2, 30, "the key expires")
+            expect(sorted(client("KEYS", "*")) == sorted(names), f"KEYS in database {database}")
+            for options in (), ("COUNT", 700):
+                expect(scan_all([client], *options) == sorted(names), f"SCAN with {options}")
+                expect(set(scan_all([client, other], *options)) == set(names),
+                       f"SCAN with {options} at two gateways")
+            expect(scan_all([client], "MATCH", "*:299?") == names[-10:], "SCAN with a pattern")
+
+        def takes_few_requests():
+            before = sum(lab.counted("worker.scan_requests"))
+            client("KEYS", "*:1")
+            return sum(lab.counted("worker.scan_requests")) - before < 50
+        if os.environ.get("CAIRN_SMOKE_ENGINE") != "raft":
+            until(takes_few_requests, 30, "KEYS reads the node's memory")
+
+
 def mapped_stores(lab, node):
     """Returns the permissions and the inode of each mapping of a store in the gateway."""
     with open(f"/proc/{lab.pid('cairn-redis', node)}/maps") as maps:
@@ -294,6 +331,7 @@ def test(build, args):
     with Lab(build) as lab:
         lab.up(*LAB)
         commands(lab)
+        listing(lab)
         isolation(lab)
     for fault, options in OPTIONS.items():
         with Lab(build) as lab:

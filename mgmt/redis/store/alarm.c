@@ -12,7 +12,7 @@ void alarm_set(struct alarms *all, struct alarm *t, uint64_t in_ns)
 	struct list *next = &all->waiting;
 
 	alarm_stop(t);
-	t->due_ns = all->now_ns + max_u64(in_ns, 1);
+	t->due_ns = all->now_ns + max_u64(in_ns, ALARM_SOONEST_NS);
 	while (next->prev != &all->waiting &&
 	       CONTAINER(next->prev, struct alarm, link)->due_ns > t->due_ns)
 		next = next->prev;

@@ -5,6 +5,8 @@
 
 #include "mgmt/redis/resp/list.h"
 
+#define ALARM_SOONEST_NS 1u /* an alarm never runs in the loop iteration that sets it */
+
 struct alarm {
 	struct list link;
 	uint64_t due_ns;

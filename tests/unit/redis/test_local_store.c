@@ -385,9 +385,31 @@ static void a_cached_hash_has_an_index(void **state)
 	buffer_free(&stored);
 }
 
+static void a_listing_needs_the_current_cursor_of_a_readable_shard(void **state)
+{
+	const struct op_ts start = { 3ull << 32, 7 }, after_reset = { 4ull << 32, 7 };
+	struct backend_listing l = { .keys_max = 1, .cursor = start };
+	uint32_t count;
+
+	(void)state;
+	store_allow_listers(stores[0], 0, start);
+	store_allow_readers(stores[0], 0, UINT64_MAX, true);
+	assert_int_equal(local_store_cursor(&local, &control, 0, true).writer, 0);
+	assert_true(op_ts_same(local_store_cursor(&local, &control, 0, false), start));
+	assert_non_null(local_store_list(&local, &control, &l, &count));
+	assert_int_equal(count, 1);
+	store_allow_listers(stores[0], 0, after_reset);
+	assert_null(local_store_list(&local, &control, &l, &count));
+	l.cursor = after_reset;
+	store_allow_readers(stores[0], 0, 0, false);
+	assert_null(local_store_list(&local, &control, &l, &count));
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test_setup_teardown(
+			a_listing_needs_the_current_cursor_of_a_readable_shard, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(a_command_copies_at_most_1_mib, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(a_command_returns_a_bounded_amount_of_cached_values,
 						set_up, tear_down),
