@@ -19,7 +19,6 @@ bool call_value(struct call *c, uint32_t key, enum item_type type, struct text *
 	if (is != type && is != ITEM_NONE)
 		return reply_error(c->reply, REPLY_WRONG_TYPE);
 	*ret_value = is == ITEM_NONE ? text_of("") : i->value;
-	i->work += is == ITEM_HASH && !i->fields ? i->value.bytes / 2 : 0;
 	return true;
 }
 

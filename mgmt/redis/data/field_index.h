@@ -1,16 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* An index of the fields of a stored hash (hashes.h) that does not change. */
+/* An index of the fields of a stored hash (hashes.h). Every call receives the hash itself. */
 #ifndef CAIRN_MGMT_REDIS_DATA_FIELD_INDEX_H
 #define CAIRN_MGMT_REDIS_DATA_FIELD_INDEX_H
 
 #include "mgmt/redis/resp/buffer.h"
 
 struct field_index {
-	struct text hash;
 	uint64_t seed;
 	uint32_t count;	     /* of the fields */
 	uint32_t slot_count; /* a power of two */
-	uint32_t *slot;	     /* 1 + the offset of a field in `hash`, or 0 if the slot is free */
+	uint32_t slot[];     /* 1 + the offset of a field in the hash, or 0 if the slot is free */
 };
 
 /* Takes a field from the front of *hash. Returns false at the end. */
@@ -21,11 +20,25 @@ static inline bool field_take(struct text *hash, struct text *ret_name, struct t
 
 uint32_t field_count(struct text hash);
 
-/* The hash must outlive the index. Clients must not know the seed. */
-void field_index_build(struct field_index *x, struct text hash, uint64_t seed);
-void field_index_free(struct field_index *x);
+/* Release the result with free(). Clients must not know the seed. */
+struct field_index *field_index_build(struct text hash, uint64_t seed);
 
-/* Returns false if the field is absent. */
-bool field_index_find(const struct field_index *x, struct text name, struct text *ret_value);
+static inline size_t field_index_bytes(const struct field_index *x)
+{
+	return sizeof(*x) + x->slot_count * sizeof(*x->slot);
+}
+
+/* Returns false if the field is absent. If `x` is NULL, it scans the hash. */
+bool field_find(const struct field_index *x, struct text hash, struct text name,
+		struct text *ret_value);
+
+/* Call this after appending a field at the offset `at`. Returns the index, which may be new. */
+struct field_index *field_index_add(struct field_index *x, struct text hash, size_t at);
+
+/* Call this before removing a field. */
+void field_index_remove(struct field_index *x, struct text hash, struct text name);
+
+/* Call this when the fields after the offset `at` have moved. */
+void field_index_shift(struct field_index *x, size_t at, ptrdiff_t distance);
 
 #endif

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * hashes.h: the hash commands. A hash is stored as one value that holds field names and values
- * alternately, length-prefixed (buffer_add_field) and in insertion order. Every change rewrites the
- * entire value.
+ * alternately, length-prefixed (buffer_add_field) and in insertion order. Every batch of changes
+ * replicates the entire value.
  */
 #ifndef CAIRN_MGMT_REDIS_DATA_HASHES_H
 #define CAIRN_MGMT_REDIS_DATA_HASHES_H
@@ -16,11 +16,5 @@
 call_function hashes_get, hashes_mget, hashes_exists, hashes_strlen, hashes_length, hashes_all,
 	hashes_scan, hashes_random, hashes_set, hashes_setnx, hashes_del, hashes_incr,
 	hashes_incrbyfloat;
-
-/*
- * Write `count` name-value pairs to the first key. Returns the number of new fields, or -1 with an
- * error reply.
- */
-int64_t hashes_write(struct call *c, const struct text *pairs, uint32_t count);
 
 #endif

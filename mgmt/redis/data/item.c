@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "mgmt/redis/data/item.h"
 
+#include <stdlib.h>
+
 #include "replication/core/expiry/lease_record.h"
 
 static void rely(struct item *i, enum item_knowledge on)
@@ -60,8 +62,16 @@ bool item_has_version(struct item *i, struct cairn_version version)
 	return i->changes == 0 && cairn_version_compare(item_version(i), version) == 0;
 }
 
+void item_drop_index(struct item *i)
+{
+	free(i->own_fields);
+	i->fields = i->own_fields = NULL;
+	i->scans = 0;
+}
+
 void item_set(struct item *i, enum item_type type, struct text value, struct item_expiry d)
 {
+	item_drop_index(i);
 	i->changes++;
 	i->exists = i->new_value = true;
 	i->type = type;
@@ -77,19 +87,29 @@ void item_copy(struct item *i, enum item_type type, struct text value, struct it
 	item_set(i, type, buffer_text(&i->own), d);
 }
 
-uint8_t *item_edit(struct item *i, size_t bytes)
+uint8_t *item_splice(struct item *i, enum item_type type, size_t at, size_t removed, size_t added)
 {
-	struct text old = item_value(i);
+	const struct text old = item_value(i);
 
 	if (old.data != i->own.data) {
 		i->own.bytes = 0;
 		buffer_add(&i->own, old);
 	}
-	if (bytes > old.bytes) {
-		memset(buffer_reserve(&i->own, bytes - old.bytes), 0, bytes - old.bytes);
-		i->own.bytes = bytes;
-	}
-	item_set(i, ITEM_STRING, buffer_text(&i->own), ITEM_KEEP);
+	buffer_reserve(&i->own, added > removed ? added - removed : 0);
+	uint8_t *place = i->own.data + at;
+
+	if (added != removed)
+		memmove(place + added, place + removed, old.bytes - at - removed);
+	i->own.bytes = old.bytes + added - removed;
+	item_set(i, type, (struct text) { i->own.data, i->own.bytes }, ITEM_KEEP);
+	return place;
+}
+
+uint8_t *item_edit(struct item *i, size_t bytes)
+{
+	const size_t end = item_value(i).bytes, added = bytes > end ? bytes - end : 0;
+
+	memset(item_splice(i, ITEM_STRING, end, 0, added), 0, added);
 	return i->own.data;
 }
 
@@ -105,6 +125,7 @@ void item_expire(struct item *i, struct item_expiry d)
 
 void item_delete(struct item *i)
 {
+	item_drop_index(i);
 	i->changes++;
 	i->exists = false;
 	i->deadline = ITEM_CLEAR;
@@ -141,6 +162,7 @@ void item_own(struct item *i)
 void item_save(struct item *i, struct item *ret_saved)
 {
 	*ret_saved = *i;
+	ret_saved->own_fields = NULL;
 	i->own = (struct buffer) { .account = i->own.account };
 }
 

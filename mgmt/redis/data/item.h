@@ -47,7 +47,11 @@ struct item {
 	struct text value; /* points into `own`, or to memory that outlives the item */
 	struct item_expiry deadline;
 	struct buffer own;
-	const struct field_index *fields; /* of a hash that is only read; may be NULL */
+
+	/* If the value is a hash, it may have an index (hash_item.h). */
+	const struct field_index *fields; /* one that outlives the item */
+	struct field_index *own_fields;
+	uint32_t scans; /* the lookups without an index */
 
 	size_t work; /* estimated CPU time, in ns, of commands that scanned the value */
 };
@@ -58,10 +62,14 @@ static inline void item_init(struct item *i)
 	*i = (struct item) { .type = ITEM_STRING, .value = text_of("") };
 }
 
+void item_drop_index(struct item *i);
+
 static inline void item_free(struct item *i)
 {
 	if (i->own.data)
 		buffer_free(&i->own);
+	if (i->own_fields)
+		item_drop_index(i);
 }
 
 /* `likely` is the guess to return if the key has not been read. */
@@ -90,6 +98,9 @@ void item_copy(struct item *i, enum item_type type, struct text value, struct it
 
 /* Return the string for modification in place, padded with zeros to at least `bytes`. */
 uint8_t *item_edit(struct item *i, size_t bytes);
+
+/* Replace `removed` bytes of the value at `at` with `added` undefined ones, and return those. */
+uint8_t *item_splice(struct item *i, enum item_type type, size_t at, size_t removed, size_t added);
 
 /* Set the expiry of an existing key. A time of zero or less deletes the key. */
 void item_expire(struct item *i, struct item_expiry d);

@@ -12,7 +12,7 @@ static struct text name_of(const struct value_id *id)
 
 static uint64_t memory_of(const struct cached_value *v)
 {
-	return sizeof(*v) + v->id.bytes + v->fields.slot_count * sizeof(*v->fields.slot);
+	return sizeof(*v) + v->id.bytes + (v->fields ? field_index_bytes(v->fields) : 0);
 }
 
 /* The table needs no seed, because the hash of each key has the store's. */
@@ -47,7 +47,7 @@ static void add(struct value_cache *c, const struct value_id *id, uint64_t hash,
 	memcpy(v->data, data, id->bytes);
 	layout_decode(&item, (struct text) { v->data, id->bytes });
 	if (item.type == ITEM_HASH)
-		field_index_build(&v->fields, item.value, hash);
+		v->fields = field_index_build(item.value, hash);
 	table_add(&c->table, &v->entry);
 	list_init(&v->use);
 	list_add(&c->by_use, &v->use);
@@ -75,7 +75,7 @@ static void shrink(struct value_cache *c, uint64_t bytes)
 
 		c->bytes -= memory_of(v);
 		table_remove(&c->table, &v->entry);
-		field_index_free(&v->fields);
+		free(v->fields);
 		free(v);
 	}
 }

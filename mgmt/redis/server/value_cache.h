@@ -24,7 +24,7 @@ struct cached_value {
 	struct table_entry entry;
 	struct list use;
 	struct value_id id;
-	struct field_index fields; /* `slot` is NULL unless the value is a hash */
+	struct field_index *fields; /* NULL unless the value is a hash */
 	uint8_t data[];
 };
 

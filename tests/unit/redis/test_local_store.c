@@ -374,11 +374,12 @@ static void a_cached_hash_has_an_index(void **state)
 	large_value_put(stores[0], entry_of(0), value.data, (uint32_t)value.bytes);
 	(void)read_one(0);
 	(void)read_one(0);
-	const struct field_index *x = &local_store_cached(&local, read_one(0))->fields;
+	const struct field_index *x = local_store_cached(&local, read_one(0))->fields;
 
+	assert_non_null(x);
 	for (uint32_t i = 0; i < 2000; i++) {
 		snprintf(name, sizeof(name), "f%u", i);
-		assert_int_equal(field_index_find(x, text_of(name), &value), i < 1000);
+		assert_int_equal(field_find(x, item.value, text_of(name), &value), i < 1000);
 		assert_true(i >= 1000 || text_equal(value, text_of(name + 1)));
 	}
 	buffer_free(&fields);
