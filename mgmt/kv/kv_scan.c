@@ -87,3 +87,11 @@ enum cairn_status kv_scan_count(struct cairn *client, uint64_t patience_ns,
 	while (should_retry(&p, status));
 	return status;
 }
+
+bool kv_scan_record(const struct cairn_scan *scan, const struct cairn_found *found,
+		    struct kv_record *ret)
+{
+	if (direct_scan_is_complete(scan))
+		return kv_record_set_known(ret, found->key, found->value, found->version);
+	return kv_record_set(ret, 0, found->key, (struct cairn_bytes) { 0 });
+}

@@ -37,4 +37,9 @@ enum cairn_status kv_scan_count(struct cairn *client, uint64_t patience_ns,
 int kv_scan_report(struct feedback *o, enum cairn_status status);
 int kv_scan_fail(enum cairn_status status);
 
+/* Sets up the GET of the key that the scan has just found. Returns false if memory is short. */
+struct kv_record;
+bool kv_scan_record(const struct cairn_scan *scan, const struct cairn_found *found,
+		    struct kv_record *ret);
+
 #endif

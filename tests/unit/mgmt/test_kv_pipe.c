@@ -163,6 +163,12 @@ int cairn_range_skip(struct cairn_scan *range, struct cairn_bytes *ret_key)
 	return 0;
 }
 
+bool direct_scan_is_complete(const struct cairn_scan *scan)
+{
+	(void)scan;
+	return false;
+}
+
 bool direct_scan_is_undecided(const struct cairn_scan *scan)
 {
 	(void)scan;
@@ -225,7 +231,8 @@ struct feed {
 	uint32_t given, count, reported_count;
 	uint64_t each_ns; /* interval between records */
 	uint64_t next_ns;
-	uint32_t keys; /* the records repeat this many keys; 0 gives each its own */
+	uint32_t keys;		/* the records repeat this many keys; 0 gives each its own */
+	uint32_t known_percent; /* of the reads, whose value is their key */
 	uint32_t reported[RECORDS];
 	enum cairn_status status[RECORDS];
 };
@@ -242,6 +249,14 @@ static bool next(void *user, struct kv_record *record)
 		return false;
 	f->next_ns = now_ns + f->each_ns;
 	snprintf(key, sizeof(key), "%u", f->keys ? f->given % f->keys : f->given);
+	if (draw(100) < f->known_percent) {
+		const struct cairn_bytes text = { key, sizeof(key) };
+
+		assert_true(kv_record_set_known(record, text, text,
+						(struct cairn_version) { .number = f->given }));
+		record->line = ++f->given;
+		return true;
+	}
 	assert_true(kv_record_set(record, ++f->given, (struct cairn_bytes) { key, sizeof(key) },
 				  f->pipe->kind == CAIRN_GET ? cairn_text("") : cairn_text("v")));
 	return true;
@@ -260,15 +275,24 @@ static bool done(void *user, const struct kv_record *record, const struct cairn_
 	f->status[i] = result->status;
 	assert_true(!f->pipe->ordered || i == f->reported_count);
 	f->reported_count++;
-	if (f->pipe->kind == CAIRN_GET && result->status == CAIRN_OK && value.bytes > 0)
+	if (record->is_known) {
+		assert_true(result->status == CAIRN_OK && result->number == 0);
+		assert_int_equal(result->version.number, i);
+		assert_string_equal(value.data, record->key);
+	} else if (f->pipe->kind == CAIRN_GET && result->status == CAIRN_OK && value.bytes > 0) {
 		assert_int_equal(((const char *)value.data)[LARGE_BYTES - 1], 'x');
+	}
 	return true;
 }
 
 /* Runs the pipeline, and checks that each accepted record is reported exactly once. */
 static void run_pipe(struct cairn *c, struct kv_pipe *p, struct feed *f, uint32_t count)
 {
-	*f = (struct feed) { .pipe = p, .count = count, .each_ns = f->each_ns, .keys = f->keys };
+	*f = (struct feed) { .pipe = p,
+			     .count = count,
+			     .each_ns = f->each_ns,
+			     .keys = f->keys,
+			     .known_percent = f->known_percent };
 	p->target = (struct kv_target) {
 		.client = c, .server = CAIRN_ANY_SERVER, .servers = { 0, 2 }, .server_count = 2
 	};
@@ -419,6 +443,7 @@ static void test_random_outcomes(void **unused)
 				       .retry_unknown = draw(2),
 				       .attempt_ns = 1 + draw(NS_PER_S),
 				       .record_ns = 1 + draw(40) * NS_PER_S };
+		f.known_percent = p.kind == CAIRN_GET ? draw(3) * 50 : 0;
 		run_pipe(&c, &p, &f, draw(RECORDS));
 	}
 }
