@@ -87,6 +87,21 @@ static bool matches_in_one_pass(struct text pattern, struct text t)
 	return matches;
 }
 
+static bool is_literal(uint8_t c)
+{
+	return c != '*' && c != '?' && c != '[' && c != '\\';
+}
+
+/* Returns the first position from `from` on where an element that starts with `first` may match. */
+static size_t next_candidate(uint8_t first, struct text t, size_t from)
+{
+	if (!is_literal(first))
+		return from;
+	const uint8_t *found = memchr(t.data + from, first, t.bytes - from);
+
+	return found ? (size_t)(found - t.data) : t.bytes;
+}
+
 /*
  * Backtracking to the last star is enough, because it can absorb whatever an earlier star could.
  * That needs no preparation, but takes quadratic time for some patterns.
@@ -112,8 +127,12 @@ bool text_matches(struct text pattern, struct text t)
 		steps += p - before + 1;
 		if (!same && after_star == 0)
 			return false;
-		p = same ? p : after_star;
-		i = same ? i + 1 : ++star_end;
+		if (same) {
+			i++;
+		} else {
+			p = after_star;
+			i = star_end = next_candidate(pattern.data[p], t, star_end + 1);
+		}
 	}
 	while (p < pattern.bytes && pattern.data[p] == '*')
 		p++;
@@ -124,7 +143,7 @@ struct text text_literal(struct text pattern)
 {
 	size_t i = 0;
 
-	while (i < pattern.bytes && !memchr("*?[\\", pattern.data[i], 4))
+	while (i < pattern.bytes && is_literal(pattern.data[i]))
 		i++;
 	return (struct text) { pattern.data, i };
 }
