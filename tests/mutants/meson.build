@@ -35,8 +35,10 @@ mutant_core = static_library('mutant_core',
 mutant_dep = declare_dependency(link_with: mutant_core, compile_args: mutant_args,
   sources: mutant_headers, include_directories: root)
 
-# Link this last: it also pulls in the unpatched core, which must not resolve any symbol.
-mgmt_after_dep = mgmt_dep
+# Link this last: it also pulls in the unpatched core, which must not resolve any symbol. The options
+# take the symbols that only mgmt uses from the patched core.
+mgmt_after_dep = declare_dependency(dependencies: mgmt_dep,
+  link_args: ['-Wl,--undefined=membership_usual_copies', '-Wl,--undefined=number_parse'])
 
 mutant_rigs = [
   executable('cairn-sim-mutants', sim_rig_sources, link_args: sim_link_args,
@@ -83,7 +85,7 @@ mutant_units = ['bundle', 'judge', 'feed', 'replicated_log', 'log_writer',
   'sequencer_change', 'sequencer_tail', 'worker_txn',
   'service_workers', 'session', 'session_copy', 'shm', 'slow', 'store', 'superblock', 'survivor',
   'tombstone', 'trace', 'view', 'wal', 'wal_ring', 'wal_unreadable', 'worker',
-  'worker_body', 'worker_fetch', 'worker_spill',
+  'worker_body', 'worker_bulk', 'worker_fetch', 'worker_spill',
   'worker_clients', 'worker_life', 'worker_ring', 'worker_wait', 'push',
   'local_reads', 'local_store', 'store_reader', 'salvage_conflicts', 'salvage_sessions',
   'budget', 'retry', 'client_marks',
