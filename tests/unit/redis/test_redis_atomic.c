@@ -315,14 +315,14 @@ static void test_mixed_reads_share_a_snapshot(void **state)
 static void test_reads_take_effect_in_order(void **state)
 {
 	(void)state;
-	talk(&b, "set version @9000;ping;set document 1", "+OK;+PONG;+OK");
+	talk(&b, "set version @90000;ping;set document 1", "+OK;+PONG;+OK");
 	rig->backend[0].large_delay_ns = 50 * NSEC_PER_MSEC;
-	talk(&a, "get version", "$9000");
+	talk(&a, "get version", "$90000");
 	gateway->queues.small_reads = UINT32_MAX; /* a small value then needs no buffer */
 	say(&a, "get version;get document");
 	rig_run(rig, 20);
 	talk(&b, "set document 2;ping;set version 2", "+OK;+PONG;+OK");
-	hears(&a, "$9000;$1 1");
+	hears(&a, "$90000;$1 1");
 }
 
 static void test_an_exec_of_reads_is_served_directly(void **state)
