@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// bindings_load go-redis|redigo ENDPOINTS REDIS_PORT CONCURRENCY SECONDS: see ../bindings.py.
+// bindings_load go-redis|redigo ENDPOINTS REDIS_PORT CONCURRENCY SECONDS get|put VALUE_BYTES KEYS
+// REPLICAS: see perf/scenarios/bindings.py. A put to Redis uses redigo, and waits for REPLICAS replicas.
 package main
 
 import (
@@ -21,7 +22,8 @@ import (
 	goredis "gopkg.in/redis.v5"
 )
 
-type getter func(worker int, key string) ([]byte, error)
+// A request reads or writes one key, and checks the outcome.
+type request func(worker int, key string, value []byte)
 
 var (
 	keys   []string
@@ -35,7 +37,13 @@ func must[T any](value T, err error) T {
 	return value
 }
 
-func turn(get getter, concurrency int, duration time.Duration) float64 {
+func check(key string, found, wanted []byte) {
+	if !bytes.Equal(found, wanted) {
+		log.Fatalf("%s has the wrong value", key)
+	}
+}
+
+func turn(perform request, concurrency int, duration time.Duration) float64 {
 	var total atomic.Int64
 	var group sync.WaitGroup
 	begin := time.Now()
@@ -44,11 +52,9 @@ func turn(get getter, concurrency int, duration time.Duration) float64 {
 		go func(worker int) {
 			defer group.Done()
 			count := 0
-			for ; time.Since(begin) < duration; count++ {
+			for ; count == 0 || time.Since(begin) < duration; count++ {
 				i := (worker*17 + count) % len(keys)
-				if !bytes.Equal(must(get(worker, keys[i])), values[i]) {
-					log.Fatalf("%s has the wrong value", keys[i])
-				}
+				perform(worker, keys[i], values[i])
 			}
 			total.Add(int64(count))
 		}(worker)
@@ -62,27 +68,34 @@ func main() {
 	concurrency, duration := must(strconv.Atoi(os.Args[4])), must(time.ParseDuration(os.Args[5]+"s"))
 	ours := must(cairn.Connect(cairn.Options{Endpoints: os.Args[2]}))
 	theirs := goredis.NewClient(&goredis.Options{Addr: address, PoolSize: concurrency})
-	var load cairn.Txn
-	for i := 0; i < 1000; i++ {
-		keys, values = append(keys, fmt.Sprint("key:", i)), append(values, []byte(fmt.Sprintf("%064d", i)))
-		load.Then = append(load.Then, cairn.OpPut(keys[i], values[i]))
+	size, replicas := must(strconv.Atoi(os.Args[7])), must(strconv.Atoi(os.Args[9]))
+	for i := 0; i < must(strconv.Atoi(os.Args[8])); i++ {
+		padded := append(bytes.Repeat([]byte("0"), size), strconv.Itoa(i)...)
+		keys, values = append(keys, fmt.Sprint("key:", i)), append(values, padded[len(padded)-size:])
+		must(ours.Put(ctx, keys[i], values[i]))
 		must(theirs.Set(keys[i], values[i], 0).Result())
 	}
-	must(ours.Txn(ctx, load))
-	sides := map[string]getter{
-		"cairn": func(_ int, key string) ([]byte, error) {
-			entry, err := ours.Get(ctx, key)
-			return entry.Value, err
-		},
-		"redis": func(_ int, key string) ([]byte, error) { return theirs.Get(key).Bytes() },
+	var connections []redigo.Conn
+	for len(connections) < concurrency {
+		connections = append(connections, must(redigo.Dial("tcp", address)))
 	}
-	if os.Args[1] == "redigo" {
-		var connections []redigo.Conn
-		for len(connections) < concurrency {
-			connections = append(connections, must(redigo.Dial("tcp", address)))
+	sides := map[string]request{
+		"cairn": func(_ int, key string, value []byte) {
+			check(key, must(ours.Get(ctx, key)).Value, value)
+		},
+		"redis": func(worker int, key string, value []byte) {
+			check(key, must(redigo.Bytes(connections[worker].Do("GET", key))), value)
+		},
+	}
+	if os.Args[6] == "put" {
+		sides["cairn"] = func(_ int, key string, value []byte) { must(ours.Put(ctx, key, value)) }
+		sides["redis"] = func(worker int, key string, value []byte) {
+			must(0, connections[worker].Send("SET", key, value))
+			must(connections[worker].Do("WAIT", replicas, 0)) // also reports an error of the SET
 		}
-		sides["redis"] = func(worker int, key string) ([]byte, error) {
-			return redigo.Bytes(connections[worker].Do("GET", key))
+	} else if os.Args[1] == "go-redis" {
+		sides["redis"] = func(_ int, key string, value []byte) {
+			check(key, must(theirs.Get(key).Bytes()), value)
 		}
 	}
 	fmt.Println(os.Args[1])

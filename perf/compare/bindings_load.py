@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""bindings_load.py threads|tasks ENDPOINTS REDIS_PORT CONCURRENCY SECONDS: see ../bindings.py."""
+"""bindings_load.py threads|tasks ENDPOINTS REDIS_PORT CONCURRENCY SECONDS get|put VALUE_BYTES KEYS
+REPLICAS: see perf/scenarios/bindings.py. Each put to Redis waits for REPLICAS replicas."""
 import asyncio
 import concurrent.futures
 import importlib
@@ -12,47 +13,62 @@ import cairn
 
 MODE, ENDPOINTS = sys.argv[1:3]
 PORT, CONCURRENCY, SECONDS = int(sys.argv[3]), int(sys.argv[4]), float(sys.argv[5])
-ITEMS = [(b"key:%d" % i, b"%064d" % i) for i in range(1000)]
+WRITES, (VALUE_BYTES, KEYS, REPLICAS) = sys.argv[6] == "put", map(int, sys.argv[7:])
+ITEMS = [(b"key:%d" % i, (b"%d" % i).zfill(VALUE_BYTES)[-VALUE_BYTES:]) for i in range(KEYS)]
 redis = importlib.import_module("redis")
+
+
+def put(client: Any, key: bytes, value: bytes) -> Any:
+    """Both libraries raise an exception if the write fails. An asynchronous one must be awaited."""
+    if isinstance(client, (cairn.Client, cairn.AsyncClient)):
+        return client.put(key, value)
+    return client.pipeline(transaction=False).set(key, value).wait(REPLICAS, 0).execute()
 
 
 def threads_turn(client: Any) -> float:
     begin: list[float] = []
     barrier = threading.Barrier(CONCURRENCY, lambda: begin.append(time.monotonic()))
 
-    def read(worker: int) -> int:
+    def work(worker: int) -> int:
         barrier.wait()
         count, end = 0, begin[0] + SECONDS
-        while time.monotonic() < end:
+        while count == 0 or time.monotonic() < end:
             key, value = ITEMS[(worker * 17 + count) % len(ITEMS)]
-            assert client.get(key) == value
+            if WRITES:
+                put(client, key, value)
+            else:
+                assert client.get(key) == value
             count += 1
         return count
 
     with concurrent.futures.ThreadPoolExecutor(CONCURRENCY) as pool:
-        return sum(pool.map(read, range(CONCURRENCY))) / (time.monotonic() - begin[0])
+        return sum(pool.map(work, range(CONCURRENCY))) / (time.monotonic() - begin[0])
 
 
 async def tasks_turn(client: Any) -> float:
     begin = time.monotonic()
 
-    async def read(worker: int) -> int:
+    async def work(worker: int) -> int:
         count, end = 0, begin + SECONDS
-        while time.monotonic() < end:
+        while count == 0 or time.monotonic() < end:
             key, value = ITEMS[(worker * 17 + count) % len(ITEMS)]
-            assert await client.get(key) == value
+            if WRITES:
+                await put(client, key, value)
+            else:
+                assert await client.get(key) == value
             count += 1
         return count
 
-    counts: list[int] = await asyncio.gather(*map(read, range(CONCURRENCY)))
+    counts: list[int] = await asyncio.gather(*map(work, range(CONCURRENCY)))
     return sum(counts) / (time.monotonic() - begin)
 
 
 async def main() -> None:
     clients: dict[str, Any] = {"cairn": cairn.Client(ENDPOINTS),
                                "redis": redis.Redis("127.0.0.1", PORT)}
-    clients["cairn"].txn(then=[cairn.txn.put(*item) for item in ITEMS])
-    clients["redis"].mset(dict(ITEMS))
+    for key, value in ITEMS:
+        for client in clients.values():
+            put(client, key, value)
     assert "hiredis" in redis.connection.DefaultParser.__name__.lower()
     if MODE == "tasks":
         clients = {"cairn": cairn.AsyncClient(ENDPOINTS),

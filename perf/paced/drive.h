@@ -38,6 +38,9 @@ void drive_memcached(const struct drive *d, struct schedule *s);
 /* Each of the connections repeats the Redis commands of the input, and checks their replies. */
 void drive_template(const struct drive *d, struct schedule *s);
 
+/* Repeats one load of calls.h, with as many requests in flight as d->connections. */
+void drive_calls(const struct drive *d, struct schedule *s);
+
 /* These run their own closed loops, with s->in_flight clients or requests. */
 void drive_ranges(const struct drive *d, struct schedule *s);
 void drive_service(const struct drive *d, struct schedule *s);

@@ -14,6 +14,11 @@ void service_check(enum cairn_status status)
 		outcome_fail("a request failed: %s", cairn_status_name(status));
 }
 
+void service_set_endpoints(const char *endpoints)
+{
+	options.endpoints = endpoints;
+}
+
 struct cairn *service_connect(uint32_t operations_max)
 {
 	struct cairn *c;

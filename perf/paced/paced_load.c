@@ -11,9 +11,10 @@ static const char usage[] =
 	"usage: paced_load DRIVER ADDRESS [NAME=VALUE...]\n"
 	"Drivers: cairn, redis, memcached, ranges, service, flood, neighbour, echo, reflect, "
 	"floor, control,\n"
-	"         template\n"
+	"         template, calls\n"
 	"  load=NAME      Redis: multi (MULTI and EXEC), merged (MGET or MSET), queue (LPUSH and\n"
-	"                 RPOP) or absent. The drivers ranges, service and flood have their own.\n"
+	"                 RPOP) or absent. The drivers ranges, service, flood and calls have "
+	"others.\n"
 	"  rate=R         Poisson arrivals per second (default: a closed loop)\n"
 	"  inflight=N     requests in the closed loop (default 1)\n"
 	"  writes=SHARE   from 0 (the default) to 1\n"
@@ -30,8 +31,8 @@ static const char usage[] =
 	"  pipeline=N     Redis: each connection repeats a pipeline of N reads and writes\n"
 	"  connections=N  Redis: for reads, and for writes (default 1)\n"
 	"  replicas=N     Redis: WAIT for N replicas after writes\n"
-	"  input=FILE     template: the commands and their replies\n"
-	"  items=N        template: fields of a hash\n"
+	"  input=FILE     template: the commands and their replies; calls: the value\n"
+	"  items=N        template: fields of a hash; calls: keys of a request\n"
 	"  subscribers=N, reconnect=1, tls=1  template: see drive_template.c";
 
 /* Returns the value of a setting, or NULL, and removes it from the NULL-terminated list. */
@@ -128,7 +129,8 @@ int main(int argc, char **argv)
 			{ "service", drive_service },	  { "flood", drive_flood },
 			{ "neighbour", drive_neighbour }, { "floor", drive_floor },
 			{ "echo", drive_echo },		  { "reflect", drive_reflect },
-			{ "control", drive_control },	  { "template", drive_template } };
+			{ "control", drive_control },	  { "template", drive_template },
+			{ "calls", drive_calls } };
 	static struct schedule schedule;
 
 	for (size_t i = 0; argc >= 3 && i < ARRAY_LEN(drivers); i++) {

@@ -11,6 +11,7 @@
 #define SERVICE_BATCH	    256u
 
 void service_check(enum cairn_status status);
+void service_set_endpoints(const char *endpoints);
 struct cairn *service_connect(uint32_t operations_max);
 
 /* Returns a session that has its lease. */

@@ -45,22 +45,41 @@ def find_python() -> str:
     raise Failed("redis-py and hiredis are missing; run ./quickstart bindings")
 
 
-def compare(title: str, program: list[object], count: int) -> None:
-    """A load program runs one turn of the side that each input line names, and prints its rate."""
-    with subprocess.Popen(list(map(str, program)), text=True, bufsize=1, stdin=subprocess.PIPE,
-                          stdout=subprocess.PIPE) as load:
-        def turn(side: str) -> float:
-            assert load.stdout
-            print(side, file=load.stdin)
-            if not (line := load.stdout.readline()):
-                raise Failed(f"{title}: the load program exited")
-            return float(line)
+def python_load() -> list[object]:
+    return [find_python(), "-B", LOADS / "bindings_load.py"]
 
-        assert load.stdout
-        baseline = load.stdout.readline().strip()
+
+def environment(build: str) -> dict[str, str]:
+    return {"CAIRN_TRANSPORT": "udp", "PYTHONPATH": str(CLIENT / "python"),
+            "LD_LIBRARY_PATH": f"{build}/dataplane/client"}
+
+
+class Load(subprocess.Popen[str]):
+    """A load program runs one turn of the side that each input line names, and prints its rate."""
+
+    def __init__(self, title: str, program: list[object]) -> None:
+        super().__init__(list(map(str, program)), text=True, bufsize=1, stdin=subprocess.PIPE,
+                         stdout=subprocess.PIPE)
+        self.title = title
+        self.baseline = self.read_line()
         for side in "cairn", "redis":  # warm up
-            turn(side)
-        rounds.compare(f"{title} / {baseline}", lambda: turn("cairn"), lambda: turn("redis"), count)
+            self.turn(side)
+
+    def read_line(self) -> str:
+        assert self.stdout
+        if not (line := self.stdout.readline()):
+            raise Failed(f"{self.title}: the load program exited")
+        return str(line).strip()
+
+    def turn(self, side: str) -> float:
+        print(side, file=self.stdin)
+        return float(self.read_line())
+
+
+def compare(title: str, program: list[object], count: int) -> None:
+    with Load(title, program) as load:
+        rounds.compare(f"{title} / {load.baseline}", lambda: load.turn("cairn"),
+                       lambda: load.turn("redis"), count)
 
 
 def main() -> None:
@@ -69,15 +88,15 @@ def main() -> None:
     args = parser.parse_args()
     library = Path(args.build, "dataplane/client")
     with Workspace(args.build, args.dir) as work:
-        python = [find_python(), "-B", LOADS / "bindings_load.py"]
+        python = python_load()
         go = build_go_load(Path(work.dir), library)
         # Debian's redis-tools contains the server, which goes by the name that it is called by.
         os.symlink(shutil.which("redis-check-rdb") or "missing", work.path("redis-server"))
-        os.environ.update(PATH=f"{os.environ['PATH']}:{work.dir}", CAIRN_TRANSPORT="udp",
-                          PYTHONPATH=str(CLIENT / "python"), LD_LIBRARY_PATH=str(library))
+        os.environ.update(environment(args.build), PATH=f"{os.environ['PATH']}:{work.dir}")
         with Lab(work, "--links", "udp", "--shards", 4) as lab, Redis(work) as redis:
             print(redis.version, flush=True)
-            common = [lab.endpoints(), redis.address.split(":")[1], args.concurrency, args.secs]
+            common = [lab.endpoints(), redis.address.split(":")[1], args.concurrency, args.secs,
+                      "get", 64, 1000, 0]
             for mode in "threads", "tasks":
                 compare(f"Python, {args.concurrency} {mode}", [*python, mode, *common], args.rounds)
             for client in "go-redis", "redigo":

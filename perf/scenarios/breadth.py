@@ -7,26 +7,30 @@ A ratio is Cairn's time divided by that of the faster peer, so less is better. I
 the ratios within each round, in which the systems take turns. A row fails if a reply is an error or
 is not the expected one, and the exit status is then 1.
 
-Each row's name starts with its group. These examples select rows:
+Each row's name starts with its group: target (the sizes for which the project has set targets),
+gateway, libcairn, hosted, package (Python and Go) or bulk. These examples select rows:
 
-  --rows ^target                 the sizes for which the project has set targets
-  --rows 'gateway: H.*large'     the hash commands at their largest size
+  --rows 'gateway: H.*large'          the hash commands at their largest size
+  --rows '^target|^bulk.*large \\('    the rows that have targets, and the rest of that data set
 """
 import argparse
 import re
 import resource
 import shutil
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
+from contextlib import AbstractContextManager
 from dataclasses import replace
+from typing import Any
 
 from benchlib import command
 from benchlib.servers import DISKS
 from benchlib.workspace import Failed, Workspace
-from breadthlib import gateway_cases, results, stand
+from breadthlib import bulk, gateway_cases, hosted, languages, library_cases, results, stand
 from breadthlib.cases import Row, rows
 from breadthlib.results import Result
 
 PEERS = ["redis", "valkey"]
+Part = tuple[Callable[[Workspace, argparse.Namespace, list[Any]], Iterator[Result]], list[Any]]
 
 
 def regular_expression(text: str) -> re.Pattern[str]:
@@ -46,35 +50,55 @@ def parse_arguments() -> argparse.Namespace:
                         help="Cairn's read mode (default lease)")
     parser.add_argument("--seed", type=command.at_least(0), default=0, metavar="N",
                         help="draw the sizes at random (default 0, which uses the limits)")
+    parser.add_argument("--keys", type=command.at_least(1), default=1_000_000, metavar="N",
+                        help="the largest data set of the bulk rows (default 1000000)")
     parser.add_argument("--peers", type=command.names("peer", PEERS), metavar="NAME,...",
                         default=[name for name in PEERS if shutil.which(f"{name}-server")],
                         help="default: those of redis and valkey that are installed")
     return parser.parse_args()
 
 
-def gateway_rows(seed: int) -> list[Row]:
-    targets = [replace(case, hot=None) for case in gateway_cases.TARGETS]
-    return [*rows("target", targets, seed), *rows("gateway", gateway_cases.CASES, seed)]
-
-
-def measure_on(systems: stand.Stand, selected: list[Row]) -> Iterator[Result]:
-    for row in selected:
-        if result := systems.measure(row):
-            yield result
-        else:
-            command.progress(f"{row.name}: skipped, because no peer has the command")
+def measure_on(start: AbstractContextManager[stand.Stand], selected: list[Row]) -> Iterator[Result]:
+    with start as systems:
+        for row in selected:
+            if result := systems.measure(row):
+                yield result
+            else:
+                command.progress(f"{row.name}: skipped, because no peer has the command")
 
 
 def measure_gateway(work: Workspace, args: argparse.Namespace,
                     selected: list[Row]) -> Iterator[Result]:
-    with stand.gateway(work, args, any(row.case.tls for row in selected)) as systems:
-        yield from measure_on(systems, selected)
+    return measure_on(stand.gateway(work, args, any(row.case.tls for row in selected)), selected)
+
+
+def measure_hosted(work: Workspace, args: argparse.Namespace,
+                   selected: list[Row]) -> Iterator[Result]:
+    return measure_on(hosted.database(work, args), selected)
+
+
+def measure_languages(work: Workspace, args: argparse.Namespace,
+                      selected: list[Row]) -> Iterator[Result]:
+    return measure_on(languages.clients(work, args), selected)
+
+
+def select(args: argparse.Namespace) -> list[Part]:
+    """Return the selected rows, grouped by the function that starts their systems."""
+    targets = [replace(case, hot=None) for case in gateway_cases.TARGETS + library_cases.TARGETS]
+    parts: list[Part] = [
+        (measure_gateway, [*rows("target", targets, args.seed),
+                           *rows("gateway", gateway_cases.CASES, args.seed),
+                           *rows("libcairn", library_cases.CASES, args.seed)]),
+        (measure_hosted, list(rows("hosted", hosted.CASES, args.seed))),
+        (measure_languages, list(rows("package", languages.CASES, args.seed))),
+        (bulk.measure, bulk.rows(args.keys, args.seed))]
+    return [(measure, [row for row in candidates if args.rows.search(row.name)])
+            for measure, candidates in parts]
 
 
 def main() -> int:
     args = parse_arguments()
-    parts = [(measure, [row for row in candidates if args.rows.search(row.name)])
-             for measure, candidates in ((measure_gateway, gateway_rows(args.seed)),)]
+    parts = select(args)
     names = [row.name for _, selected in parts for row in selected]
     if not names:
         raise Failed(f"no row matches '{args.rows.pattern}'; --list prints the names")

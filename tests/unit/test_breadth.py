@@ -9,7 +9,8 @@ import sys
 import tempfile
 import unittest
 
-from breadthlib import gateway_cases, notation, results
+from benchlib.servers import ROOT
+from breadthlib import gateway_cases, library_cases, notation, results
 from breadthlib.cases import BYTES, KEYS, MIB, Case, Row, rows
 
 GATEWAY, GENERATOR = sys.argv[1:3]
@@ -39,6 +40,15 @@ class Coverage(unittest.TestCase):
         timed = {" ".join(words[:count]) for case in gateway_cases.CASES
                  for words in notation.commands(case.request) for count in (1, 2)}
         self.check(names, timed, gateway_cases.UNTIMED, "gateway_cases.py")
+
+    def test_every_function_of_libcairn_has_a_row_or_a_reason(self):
+        headers = "".join((ROOT / f"dataplane/client/include/cairn{part}.h").read_text()
+                          for part in ("", "_lease", "_log", "_scan", "_txn", "_watch"))
+        names = set(re.findall(r"^\w.*?\b(cairn_\w+)\(", headers, re.M))
+        timed = {name for case in library_cases.CASES
+                 for name in re.findall(r"cairn_\w+", case.name)}
+        self.assertLessEqual(timed, names)
+        self.check(names, timed, library_cases.UNTIMED, "library_cases.py")
 
 
 class Rows(unittest.TestCase):

@@ -227,7 +227,7 @@ class Cluster(Lab):
             with network.visiting(self.host.namespace):  # like the bridge of the peers
                 enable_offload(self.description["bridge"])
         self.env = {"CAIRN_KEY": f"{self.dir}/bench.key", "CAIRN_TRANSPORT": "udp"}
-        self.ctl("client", "add", "bench", "--read", "", "--write", "",
+        self.ctl("client", "add", "bench", "--read", "", "--write", "", "--write-log", "bench",
                  "--out", self.env["CAIRN_KEY"])
         self.await_gateways()
         self.members = self.membership()
@@ -277,12 +277,15 @@ class Redis(Server):
         if durable:
             options += ("--appendonly", "yes", "--appendfsync", "always",
                         "--auto-aof-rewrite-percentage", "0", "--repl-diskless-sync-delay", "0")
+        self.commands: dict[str, list[str]] = {}  # by data directory; each starts a primary
         for host, port in zip(net.hosts, ports):
             replica = ["--replicaof", *self.address.split(":")] if self.pids else []
-            self.pids.append(work.serve(f"{kind}-{port}", [
+            data = work.fresh(f"{kind}-{port}")
+            self.commands[data] = [
                 *host.enter, *launcher, path, "--bind", host.address, "--port", str(port),
-                "--save", "", "--protected-mode", "no", "--dir", work.fresh(f"{kind}-{port}"),
-                *options, *replica], port, host.address))
+                "--save", "", "--protected-mode", "no", "--dir", data, *options]
+            self.pids.append(work.serve(f"{kind}-{port}", self.commands[data] + replica, port,
+                                        host.address))
         for host, port in zip(net.hosts[1:], ports[1:]):
             await_reply(f"{host.address}:{port}", "info replication", "master_link_status:up")
             await_reply(f"{host.address}:{port}", "info persistence", "aof_rewrite_in_progress:0")

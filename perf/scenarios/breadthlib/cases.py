@@ -54,11 +54,12 @@ KEYS = Scale("key", 1, 100_000)
 
 @dataclass(frozen=True)
 class Case:
-    """`request`, `fill` and `hot` are written in the notation of notation.py."""
+    """The requests and fills are written in the notation of notation.py."""
     name: str
     request: str
     scale: Scale = NONE
     fill: str = ""  # creates one key, and is repeated for each
+    peer_fill: str = ""  # replaces `fill` for the peers
     writes: bool = False  # the peers must wait for their replicas
     varies: bool = False  # the systems' replies may differ, as for a TTL or a random choice
     grows: bool = False  # fill again before each sample
@@ -70,7 +71,7 @@ class Case:
     subscribers: int = 0  # a scale of subscribers overrides it
     reconnects: bool = False
     tls: bool = False
-    call: str = ""  # Cairn runs this load of drive_calls.c, and only the peers run `request`
+    call: str = ""  # if set, Cairn runs this load of a client library instead of `request`
 
 
 @dataclass(frozen=True)

@@ -12,6 +12,7 @@ separates are sent together, and `then` waits for the replies. Words inside `[ ]
   {f} {n}         a random field, and a random digit
   {i} {g}         inside `[ ]`, the number of the repetition and the field with that number
   {v}             a value: `size` bytes, a number that fits a hash of `size` fields, or 8 bytes
+  {w}             that value with a random last digit, for a write that must change something
   {script} {sha}  the case's script, padded to `size` bytes, and its digest
   {size} {double} {last}  the size, twice the size, and the size minus one
 """
@@ -63,7 +64,7 @@ def variables(row: Row) -> dict[str, str]:
     script = row.case.script
     if row.case.scale.unit == "B":
         script = script.ljust(row.size)
-    return BLANKS | {"v": value(row), "script": script,
+    return BLANKS | {"v": value(row), "w": value(row)[:-1] + DIGIT, "script": script,
                      "sha": hashlib.sha1(script.encode()).hexdigest(), "size": str(row.size),
                      "double": str(2 * row.size), "last": str(row.size - 1)}
 

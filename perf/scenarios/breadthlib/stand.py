@@ -5,7 +5,7 @@ import contextlib
 import functools
 import re
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
@@ -63,8 +63,9 @@ def perform(client: Any, exchanges: list[notation.Exchange], keys: range) -> lis
 
 
 def fill(side: Side, row: Row) -> None:
-    exchanges = notation.exchanges(row, row.case.fill)
-    keys = range(row.keys if "{k}" in row.case.fill else 1)
+    text = row.case.peer_fill if row.case.peer_fill and side.name != CAIRN else row.case.fill
+    exchanges = notation.exchanges(row, text)
+    keys = range(row.keys if "{k}" in text else 1)
     step = 1 + FILL_BYTES // (1 + sum(len(exchange.text) for exchange in exchanges))
     with Client(side.address, timeout=TIMEOUT_SECS) as client:
         for first in keys[::step]:
@@ -116,13 +117,18 @@ class Stand:
 
     def command(self, side: Side, row: Row) -> list[str]:
         path, case = Path(self.work.path("input")), row.case
-        common = settings(input=path, connections=row.clients, keys=row.keys, items=row.size,
+        common = settings(input=path, connections=row.clients, keys=row.keys,
                           secs=self.args.secs, warmup=self.args.secs / 4, seed=self.args.seed + 1)
+        if case.call and side is self.cairn:
+            path.write_text(notation.value(row))
+            items = row.size if row.is_batch else 1
+            return self.lab.client("paced_load", "calls", self.lab.endpoints(), *common,
+                                   *settings(load=case.call, items=items))
         path.write_bytes(notation.template(row, side.replicas if case.writes else 0))
         return self.lab.client("paced_load", "template",
                                side.tls_address if case.tls else side.address, *common,
-                               *settings(subscribers=row.subscribers, tls=int(case.tls),
-                                         reconnect=int(case.reconnects)))
+                               *settings(items=row.size, subscribers=row.subscribers,
+                                         tls=int(case.tls), reconnect=int(case.reconnects)))
 
     def sample(self, side: Side, row: Row) -> float:
         if row.case.grows:
@@ -133,14 +139,19 @@ class Stand:
         except Failed as e:
             raise Failed(side.name + str(e).removeprefix(" ".join(command))) from e
 
+    @contextlib.contextmanager
+    def turns(self, sides: list[Side], row: Row) -> Iterator[list[Callable[[], float]]]:
+        """Yield a function for each side that samples its time per request."""
+        yield [functools.partial(self.sample, side, row) for side in sides]
+
     def measure(self, row: Row) -> Result | None:
         """Return None if no peer has the row's commands."""
         try:
             self.settle()
             if len(sides := self.prepare(row)) == 1:
                 return None
-            samples = rounds.interleave([functools.partial(self.sample, side, row)
-                                         for side in sides], self.args.rounds)
+            with self.turns(sides, row) as turns:
+                samples = rounds.interleave(turns, self.args.rounds)
             self.lab.check_members()
         except (Failed, OSError, EOFError) as e:
             return Result(row.name, failure=str(e) or "a server closed the connection")
@@ -182,10 +193,11 @@ def configure(lab: Cluster, first_gateway: str = "", sections: str = "") -> None
 
 
 @contextlib.contextmanager
-def gateway(work: Workspace, args: argparse.Namespace, uses_tls: bool) -> Iterator[Stand]:
+def gateway(work: Workspace, args: argparse.Namespace, uses_tls: bool = False,
+            kind: type[Stand] = Stand) -> Iterator[Stand]:
     with start_lab(work, args, "--keys", 600_000, "--value-bytes", "512MiB") as lab, \
             start_peers(work, args) as peers:
-        stand = Stand(lab, lab.gateways[0], peers, args)
+        stand = kind(lab, lab.gateways[0], peers, args)
         configure(lab, enable_tls(stand) if uses_tls else "")
         yield stand
 
