@@ -139,7 +139,8 @@ static void only_settled_plain_values_are_read(void **state)
 	v = value_with(plain, &(struct deadline) { .due_ms = 5 }, room);
 	put(1, v.data, v.bytes, v.flags);
 	expect_read(1, "one");
-	reference_encode(room, &(struct reference) { .bytes = BODY_BYTES_MAX + 1 });
+	reference_encode(room, &(struct reference) { .bytes = BODY_BYTES_MAX });
+	store_u32(room + META_HEAD_BYTES, BODY_BYTES_MAX + 1);
 	put(1, room, META_REFERENCE_BYTES, ENTRY_META);
 	assert_int_equal(read_key(1), STORE_READ_UNSUPPORTED);
 	put(1, "one", 3, ENTRY_TOMBSTONE);
