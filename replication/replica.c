@@ -407,6 +407,11 @@ int64_t replica_left_ms(struct replica *r, struct value v, uint64_t now_ns)
 	return deadlines_left_ms(r, v, now_ns);
 }
 
+bool replica_is_overdue(struct replica *r, struct value v, uint64_t now_ns)
+{
+	return deadlines_overdue(r, v, now_ns);
+}
+
 int64_t replica_ttl_ms(struct replica *r, struct value v, uint64_t now_ns)
 {
 	return deadlines_ttl_ms(r, v, now_ns);

@@ -52,6 +52,9 @@ bool replica_is_void(const struct replica *r);
 /* Returns the time until the value expires: 0 or less if it has, INT64_MAX if it has no TTL. */
 int64_t replica_left_ms(struct replica *r, struct value v, uint64_t now_ns);
 
+/* Returns whether the value's time has run out, so that no read may return it as current. */
+bool replica_is_overdue(struct replica *r, struct value v, uint64_t now_ns);
+
 /* Like replica_left_ms, but for clients: never more than the TTL that the key was given. */
 int64_t replica_ttl_ms(struct replica *r, struct value v, uint64_t now_ns);
 

@@ -156,8 +156,8 @@ static int fail(const char *verb, const struct cairn_op *op, const struct cairn_
 	if (result->status == CAIRN_NOT_SERVING && kv_endpoints_hint())
 		r.cure = kv_endpoints_hint();
 	if (direct_is_undecided(result)) {
-		r.text = "the key is undecided, because it was being changed when the cluster "
-			 "became read-only";
+		r.text = "the key is undecided, because its expiry or another change cannot "
+			 "commit until the cluster accepts writes";
 		r.cure = "restore the missing members; see cairnctl health";
 	}
 	if (result->status == CAIRN_TOO_LARGE && op->kind == CAIRN_EDIT &&

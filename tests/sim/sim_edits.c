@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "replication/core/expiry/outage.h"
+#include "replication/core/replica_common.h"
 #include "replication/core/slot.h"
 #include "tests/check/check_edit.h"
 #include "tests/sim/sim.h"
@@ -31,9 +32,16 @@ struct edits_key {
 	struct check_text known_value;
 };
 
+/* A version whose TTL had ended on a node's clocks. The timestamp is zero if there was none. */
+struct overdue {
+	struct op_ts ts;
+	uint32_t incarnation, clocks_revision;
+};
+
 struct edits_slot {
 	uint64_t due_ns;
 	uint32_t key, op;
+	struct overdue overdue[NODES_MAX]; /* when the operation began */
 	uint8_t body[LARGE_BYTES];
 };
 
@@ -189,6 +197,58 @@ bool sim_edits_is(const struct sim *s, const uint8_t *key, uint32_t key_bytes)
 	return s->plan.edits_ms != 0 && key_bytes >= 2 && key_bytes <= 3 && key[0] == 'e';
 }
 
+static uint16_t shard_of(const struct sim *s, uint32_t key)
+{
+	char name[NAME_MAX];
+	uint32_t bytes = name_of(key, name);
+
+	return slot_shard_of_key((const uint8_t *)name, bytes, s->plan.shards);
+}
+
+/* held: NULL: the key is absent there. */
+static const struct entry *held(struct sim *s, uint8_t node, uint32_t key)
+{
+	char name[NAME_MAX];
+	uint32_t bytes = name_of(key, name);
+	const uint8_t *text = (const uint8_t *)name;
+	struct store *store =
+		worker_store(s->node[node].worker[shard_of(s, key) % sim_workers(s, node)].worker);
+	const struct entry *e = store_find(store, store_hash(store, text, bytes), text, bytes);
+
+	return e && entry_exists(e) ? e : NULL;
+}
+
+/* Uses only the node's stored bounds, which cannot fall while their revision stays the same. */
+static struct overdue find_overdue(struct sim *s, uint8_t node, uint32_t key)
+{
+	const struct entry *e = sim_node_holds(s, node) ? held(s, node, key) : NULL;
+	struct clocks clocks;
+	struct deadline d;
+
+	if (!e || !value_deadline(value_of_entry(e), &d) || d.clock == 0)
+		return (struct overdue) { 0 };
+	clocks = sim_node_replica(s, node, shard_of(s, key))->clocks;
+	memset(clocks.reported_clock, 0, sizeof(clocks.reported_clock));
+	if (clocks_left_ms(&clocks, &d, clocks.base_ns) > 0)
+		return (struct overdue) { 0 };
+	return (struct overdue) { entry_ts(e), s->node[node].incarnation, clocks.revision };
+}
+
+static void check_overdue(struct sim *s, const struct edits_slot *slot,
+			  const struct client_completion *read)
+{
+	uint8_t node = read->server;
+	const struct overdue *before = &slot->overdue[node];
+
+	if (!op_ts_same(before->ts, read->ts) || !sim_node_holds(s, node) ||
+	    before->incarnation != s->node[node].incarnation)
+		return;
+	if (before->clocks_revision ==
+	    sim_node_replica(s, node, shard_of(s, slot->key))->clocks.revision)
+		sim_violation(s, "D-OVERDUE: node %u returns key e%u to op %u after its TTL", node,
+			      slot->key, slot->op);
+}
+
 /* fill: the value that begins so has so many bytes. */
 static void fill(uint8_t *out, uint32_t number, uint32_t bytes)
 {
@@ -312,6 +372,8 @@ static void submit(struct sim *s, uint32_t client, uint32_t index)
 		op.body_bytes = o->reads ? LARGE_BYTES : op.value_bytes;
 		op.value_bytes = 0;
 	}
+	for (uint8_t n = 0; n < s->plan.nodes; n++)
+		slot->overdue[n] = find_overdue(s, n, slot->key);
 	slot->op = k->count++;
 	must(client_core_submit(s->client[client].core, &op, sim_client_clock(s, client)) ==
 	     STATUS_OK);
@@ -361,6 +423,7 @@ void sim_edits_done(struct sim *s, const struct client_completion *done)
 	o->ts = done->ts;
 	o->result = done->number;
 	if (o->reads && done->status == STATUS_OK) {
+		check_overdue(s, slot, done);
 		memcpy(k->value[slot->op], done->is_body ? slot->body : done->value,
 		       min_u32(done->value_bytes, VALUE_BYTES_MAX));
 		o->value = (struct check_text) { k->value[slot->op], done->value_bytes };
@@ -380,20 +443,6 @@ void sim_edits_done(struct sim *s, const struct client_completion *done)
 }
 
 /* ---- in the end ------------------------------------------------------------------------------ */
-
-/* held: NULL: the key is absent there. */
-static const struct entry *held(struct sim *s, uint8_t node, uint32_t key)
-{
-	char name[NAME_MAX];
-	uint32_t bytes = name_of(key, name);
-	const uint8_t *text = (const uint8_t *)name;
-	uint16_t shard = slot_shard_of_key(text, bytes, s->plan.shards);
-	struct store *store =
-		worker_store(s->node[node].worker[shard % sim_workers(s, node)].worker);
-	const struct entry *e = store_find(store, store_hash(store, text, bytes), text, bytes);
-
-	return e && entry_exists(e) ? e : NULL;
-}
 
 bool sim_edits_gone(struct sim *s)
 {

@@ -7,6 +7,7 @@
  * D-LIN: each history is linearizable (tests/check/check_edit.h): no key is seen again after it was
  * seen gone, and none is gone before its time, less the drift. D-GONE: in the end all keys with
  * deadlines go, though nobody asks for them. D-EQUAL: all nodes hold the same then.
+ * D-OVERDUE: no node returns a key whose TTL had ended on its clocks before the read began.
  */
 #ifndef CAIRN_TESTS_SIM_SIM_EDITS_H
 #define CAIRN_TESTS_SIM_SIM_EDITS_H

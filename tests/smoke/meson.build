@@ -102,6 +102,7 @@ smoke_tests = {
     'known_nodes': {'timeout': 400},
     'long_lived_client': {'timeout': 150},
     'locks': {'timeout': 400},
+    'overdue': {'timeout': 300},
     'undecided': {'timeout': 300, 'engines': ['hermes']},
     'logs': {'timeout': 400},
     'logs_gibibyte': {'timeout': 900, 'engines': ['hermes'], 'script': 'logs', 'args': 'gibibyte'},

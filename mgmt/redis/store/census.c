@@ -273,9 +273,11 @@ static size_t read_run(struct job *j, struct item *item)
 
 static void read_done(struct job *j, enum outcome outcome);
 
+/* In a read-only cluster, no gateway can renew its keys, so accept them when they are overdue. */
 static void read_key(struct census_key *k)
 {
-	start(k, &k->census->read, (struct job) { .run = read_run, .done = read_done });
+	start(k, &k->census->read,
+	      (struct job) { .run = read_run, .done = read_done, .is_listing = true });
 }
 
 static void read_changed_pages(struct census_key *keys)

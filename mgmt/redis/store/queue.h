@@ -94,6 +94,12 @@ void queue_init_all(struct queues *all);
 void queue_free_all(struct queues *all);
 
 /*
+ * Once an undecided key has outlasted a timeout, reads stop waiting for such keys. Each wait would
+ * occupy an operation and delay the commands behind it, and any number of keys may be overdue.
+ */
+bool queue_expects_undecided(const struct queues *all);
+
+/*
  * The key's text must remain valid until the job completes. queue_add_named() takes the key's name
  * in the cluster instead.
  */

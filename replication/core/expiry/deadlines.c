@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Expiry logic shared by both engines: the wall-clock quorum, clock gossip and outages. */
 #include "replication/core/expiry/lease_record.h"
+#include "replication/core/read_only.h"
 #include "replication/core/replica_common.h"
 #include "replication/core/time_units.h"
 
@@ -209,6 +210,23 @@ int64_t deadlines_left_ms(struct replica *r, struct value v, uint64_t now_ns)
 	int64_t left_ms = left_by_clock_ms(r, v, now_ns);
 
 	return value_lock_bits(v.flags, v.data) & META_HELD ? max_i64(left_ms, 1) : left_ms;
+}
+
+/*
+ * A read-only cluster releases no lock, and may lack a majority of the wall clocks. Neither may
+ * keep a key readable. One wrong clock can then fail a read, but it still deletes nothing.
+ */
+bool deadlines_overdue(struct replica *r, struct value v, uint64_t now_ns)
+{
+	struct deadline d;
+
+	if (!value_deadline(v, &d))
+		return false;
+	if (!read_only_holds(r))
+		return deadlines_left_ms(r, v, now_ns) <= 0;
+	if (d.clock == 0 && !lease_is_mark(d.due_ms))
+		return d.due_ms <= deadlines_wall_ms(r, now_ns);
+	return left_by_clock_ms(r, v, now_ns) <= 0;
 }
 
 /*

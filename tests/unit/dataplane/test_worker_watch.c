@@ -287,6 +287,30 @@ static void expiry_does_not_wait_for_the_sweep(void **state)
 	}
 }
 
+static void set_read_only(bool read_only)
+{
+	struct view view = *replica_view(rig.node[0].worker->base.replica[0]);
+
+	view.epoch++;
+	view.read_only = read_only;
+	rig_install(&view);
+}
+
+static void an_overdue_key_does_not_stall_a_watch(void **state)
+{
+	struct watch *w;
+
+	(void)state;
+	put("k", "v", 50);
+	set_read_only(true);
+	rig_turn(100 * MS);
+	w = open_watch("k", 0);
+	expect_event(w, CAIRN_EVENT_PUT);
+	expect_event(w, CAIRN_EVENT_SYNCED);
+	set_read_only(false);
+	expect_event(w, CAIRN_EVENT_DELETE);
+}
+
 static void watches_use_the_tables_of_all_nodes(void **state)
 {
 	struct watch *all[RIG_NODES * TOPICS], *extra;
@@ -342,6 +366,7 @@ int main(void)
 		CASE(a_mark_keeps_the_names_of_updates_in_flight),
 		cmocka_unit_test(a_client_cannot_pause_writes_indefinitely),
 		CASE(expiry_does_not_wait_for_the_sweep),
+		CASE(an_overdue_key_does_not_stall_a_watch),
 		CASE(watches_use_the_tables_of_all_nodes),
 		CASE(watches_that_cannot_wait_stay_at_their_node),
 	};

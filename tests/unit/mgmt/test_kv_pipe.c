@@ -169,6 +169,13 @@ bool direct_scan_is_complete(const struct cairn_scan *scan)
 	return false;
 }
 
+enum client_undecided direct_on_undecided(struct cairn *c, enum client_undecided mode)
+{
+	(void)c;
+	fail_msg("no key is undecided here");
+	return mode;
+}
+
 bool direct_scan_is_undecided(const struct cairn_scan *scan)
 {
 	(void)scan;

@@ -12,6 +12,7 @@
 #include "dataplane/client/core/locked_reads.h"
 #include "dataplane/client/core/txn/txn.h"
 #include "dataplane/worker_priv.h"
+#include "replication/core/expiry/lease_record.h"
 #include "replication/replica_inspect.h"
 #include "tests/unit/dataplane/worker_client.h"
 #include "tests/unit/txn/rivals.h"
@@ -709,24 +710,92 @@ static void reads_pass_a_release_in_flight(void **state)
 	end_with_locks();
 }
 
-/* The key cannot be deleted, so another node may still return it. */
+static void put_expiring(const char *key, uint8_t timing, uint64_t ms)
+{
+	const struct client_op op = {
+		WIRE_EDIT, .value = (const uint8_t *)"old", .value_bytes = 3,
+		.edit = { .change = EDIT_PUT, .timing = timing, .deadline.due_ms = ms }
+	};
+
+	assert_int_equal(request(op, key, 1), STATUS_OK);
+}
+
+static void lock_key(const char *key)
+{
+	const struct client_op op = { WIRE_EDIT, .edit = { .change = EDIT_LOCK_WRITE,
+							   .timing = EDIT_CLEAR,
+							   .number = HOLDER } };
+
+	assert_int_equal(request(op, key, 1), STATUS_OK);
+}
+
+/* The key is neither current nor absent, but a scan or a backup still gets it. */
+static void assert_overdue(const char *key, enum status status)
+{
+	assert_int_equal(get(key), status);
+	assert_int_equal(result.number, CLIENT_UNDECIDED);
+	assert_int_equal(get_undecided(key, UNDECIDED_ACCEPT), STATUS_OK);
+	assert_memory_equal(result.value, "old", 3);
+	assert_int_equal(result.number, 1);
+}
+
 static void overdue_key_outlives_a_release_in_flight(void **state)
 {
-	const struct client_op expiring = {
-		WIRE_EDIT, .value = (const uint8_t *)"old", .value_bytes = 3,
-		.edit = { .change = EDIT_PUT, .timing = EDIT_IN, .deadline.due_ms = 20 }
-	};
-	const struct client_op lock = { WIRE_EDIT, .edit = { .change = EDIT_LOCK_WRITE,
-							     .timing = EDIT_CLEAR,
-							     .number = HOLDER } };
-
 	(void)state;
 	rig_engine = ENGINE_HERMES;
 	abandon(false);
-	assert_int_equal(request(expiring, "c", 1), STATUS_OK);
-	assert_int_equal(request(lock, "c", 1), STATUS_OK);
+	put_expiring("c", EDIT_IN, 20);
+	lock_key("c");
 	interrupt_release("c");
-	assert_value("c", "old");
+	assert_overdue("c", STATUS_NOT_SERVING);
+	end_with_locks();
+}
+
+static void read_only_cluster_refuses_overdue_keys(void **state)
+{
+	struct view view;
+
+	(void)state;
+	abandon(false);
+	put_expiring("t", EDIT_IN, 100);
+	put_expiring("d", EDIT_AT, wall_ms(&rig.now_ns) + 100);
+	put_expiring("l", EDIT_IN, 100);
+	lock_key("l");
+	put_expiring("y", EDIT_IN, 100000);
+	put_expiring("m", EDIT_AT, lease_mark(1));
+	make_read_only();
+	assert_value("t", "old");
+	rig_turn(100 * MS);
+	assert_overdue("t", STATUS_NOT_SERVING);
+	assert_overdue("d", STATUS_NOT_SERVING);
+	assert_overdue("l", STATUS_BUSY);
+	assert_snapshots_fail("t", STATUS_NOT_SERVING);
+	assert_value("y", "old");
+	assert_value("m", "old");
+
+	view = *replica_view(rig.node[0].worker->base.replica[0]);
+	view.epoch++;
+	view.read_only = false;
+	rig_install(&view);
+	assert_int_equal(get("t"), STATUS_NOT_FOUND);
+	assert_int_equal(get("d"), STATUS_NOT_FOUND);
+	end_with_locks();
+}
+
+static void date_passes_without_a_majority_of_clocks(void **state)
+{
+	(void)state;
+	rig_engine = ENGINE_HERMES;
+	abandon(false);
+	put_expiring("d", EDIT_AT, wall_ms(&rig.now_ns) + 2000);
+	rig_stop(1);
+	rig_stop(2);
+	make_read_only();
+	rig_turn(1500 * MS);
+	assert_value("d", "old");
+	rig_turn(500 * MS);
+	assert_overdue("d", STATUS_NOT_SERVING);
+	assert_snapshots_fail("d", STATUS_NOT_SERVING);
 	end_with_locks();
 }
 
@@ -828,6 +897,7 @@ int main(void)
 		cmocka_unit_test(provisional_version_matches_nothing),
 		cmocka_unit_test(absence_is_proved_under_the_lock),
 		cmocka_unit_test(locks_do_not_starve_updates),
+		cmocka_unit_test(read_only_cluster_refuses_overdue_keys),
 	};
 	const struct CMUnitTest once[] = {
 		cmocka_unit_test(promised_log_space_is_kept),
@@ -836,6 +906,7 @@ int main(void)
 		cmocka_unit_test(undecided_commit_is_reported),
 		cmocka_unit_test(reads_pass_a_release_in_flight),
 		cmocka_unit_test(overdue_key_outlives_a_release_in_flight),
+		cmocka_unit_test(date_passes_without_a_majority_of_clocks),
 		cmocka_unit_test(a_member_confirms_a_committed_write),
 		cmocka_unit_test(raft_reads_pass_a_commit_without_a_view),
 	};

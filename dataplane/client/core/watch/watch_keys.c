@@ -314,7 +314,8 @@ static void on_failure(struct watch_request *q, const struct client_completion *
 		k->body_bytes =
 			min_u32(2 * (uint32_t)done->number, BODY_BYTES_MAX); /* it may grow */
 	} else if (!watch_check_fatal(w, done)) {
-		k->failed = true;
+		/* That read has waited already, and only a watch's read accepts an overdue key. */
+		k->failed = !client_is_undecided(done->status, done->number);
 		q->lane->barrier_ns = 0;
 		if (w->read_failed_ns == 0)
 			w->read_failed_ns = w->client->now_ns;
