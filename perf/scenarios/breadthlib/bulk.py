@@ -9,7 +9,7 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from pathlib import Path
 
-from benchlib import rounds
+from benchlib import command, rounds
 from benchlib.workspace import Failed, Workspace
 from breadthlib.bulk_systems import CairnSystem, Data, PeerSystem, System
 from breadthlib.cases import BYTES, MIB, Scale
@@ -82,6 +82,8 @@ def take_turn(start: Callable[[], System], wanted: dict[str, Result]) -> None:
                 system.settle()
                 secs = STEPS[remaining[0]](system)
                 system.check()
+                command.progress(f"{system.name}, {system.data.keys:,} keys: {remaining[0]} "
+                                 f"took {secs:.3f} s")
                 if (step := remaining.pop(0)) in wanted:
                     wanted[step].secs.setdefault(system.name, []).append(secs)
     except (Failed, OSError, EOFError) as e:

@@ -34,6 +34,14 @@ CASES = [
 ]
 
 
+class Stand(stand.Stand):
+    def settle(self) -> None:
+        """Trim the log, so that no row pays for the writes of earlier ones."""
+        super().settle()
+        stand.call(self.cairn.address, "FLUSHDB")
+        self.lab.ctl("hosted", "snapshot", "bench")
+
+
 @contextlib.contextmanager
 def database(work: Workspace, args: argparse.Namespace) -> Iterator[stand.Stand]:
     with stand.start_lab(work, args, "--keys", 400_000, "--value-bytes", "640MiB") as lab, \
@@ -42,4 +50,4 @@ def database(work: Workspace, args: argparse.Namespace) -> Iterator[stand.Stand]
         stand.configure(lab, sections=f'\n[hosted]\nserver = "{server}"\n')
         hosted = Database(lab, BUDGET_MIB)
         host, port = hosted.addresses[hosted.settle()]
-        yield stand.Stand(lab, f"{host}:{port}", peers, args)
+        yield Stand(lab, f"{host}:{port}", peers, args)
