@@ -61,7 +61,9 @@ def await_direct(lab, first=0):
         for node in ((first + step) % 3 for step in nodes):
             lab.await_gateway(node)
             with Client(lab.redis(node)) as client:
-                if key := find_direct_key(client):
+                # The operator's socket serves before the gateway has loaded the users.
+                has_users = not isinstance(client("INFO"), Error)
+                if has_users and (key := find_direct_key(client)):
                     found.append((node, key))
                     return True
         return False
