@@ -100,8 +100,9 @@ static enum listed examine(const struct store_reader *r, const struct store_sele
 	ret->key_bytes = seen.key_bytes;
 	bool is_settled = entry_is_settled(&seen) && !(seen.sequence & ENTRY_CHANGING);
 	bool is_plain = entry_exists(&seen) && !(seen.flags & ENTRY_META) && seen.value_bytes != 0;
+	bool is_unchanged = load_shape(e) == shape && op_ts_same(load_ts(e), ts);
 
-	if (is_settled && is_plain && load_shape(e) == shape && op_ts_same(load_ts(e), ts))
+	if (is_settled && is_plain && is_unchanged)
 		return LISTED_KEY;
 	return examine_value(r, s, e, ret);
 }
