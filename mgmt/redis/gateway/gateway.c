@@ -9,6 +9,7 @@ void gateway_init(struct gateway *g, struct backend *backend, uint64_t seed)
 	list_init(&g->alarms.waiting);
 	g->queues = (struct queues) { .backend = backend,
 				      .alarms = &g->alarms,
+				      .budget = &g->budget,
 				      .timeout_ns = g->settings.timeout_ms * NSEC_PER_MSEC,
 				      .by_name.seed = seed };
 	g->flush_queues = g->queues;
@@ -92,6 +93,12 @@ void gateway_evict(struct gateway *g)
 	}
 }
 
+static void advance_ready(struct gateway *g)
+{
+	while (!list_is_empty(&g->ready))
+		connection_advance(CONTAINER(g->ready.next, struct connection, turn));
+}
+
 void gateway_run(struct gateway *g)
 {
 	g->memory.share = g->memory.limit / 8 / max_u32(g->connection_count, 1);
@@ -99,9 +106,10 @@ void gateway_run(struct gateway *g)
 	acl_refresh_for_bus(g);
 	list_join(&g->ready, &g->later);
 	direct_wake(g);
+	advance_ready(g);
+	budget_begin_turn(&g->budget);
 	do {
-		while (!list_is_empty(&g->ready))
-			connection_advance(CONTAINER(g->ready.next, struct connection, turn));
+		advance_ready(g);
 		census_run(&g->pubsub.census);
 		bus_run(&g->pubsub.bus);
 		executor_run(&g->executor);
@@ -118,7 +126,7 @@ uint64_t gateway_due_ns(const struct gateway *g)
 
 	if (!list_is_empty(&g->ready) || !list_is_empty(&g->later) || !list_is_empty(&q->urgent) ||
 	    direct_is_due(g) || executor_is_due(&g->executor) ||
-	    !list_is_empty(&g->flush_queues.ready) ||
+	    !list_is_empty(&g->flush_queues.ready) || budget_is_spent(&g->budget) ||
 	    (!list_is_empty(&q->ready) && q->active < BACKEND_OPERATIONS_MAX))
 		return 0;
 	return min_u64(alarm_next_ns(&g->alarms), bus_due_ns(&g->pubsub.bus));

@@ -37,6 +37,7 @@ struct gateway_calls {
 struct gateway {
 	struct settings settings;
 	struct alarms alarms;
+	struct budget budget;
 	struct queues queues;
 	struct executor executor;
 	struct acl acl;
@@ -64,7 +65,6 @@ struct gateway {
 	struct list connections, ready, notified, unauthenticated;
 	struct list at_barrier;	   /* connections whose next command is a direct read (direct.h) */
 	uint64_t ended_barrier;	   /* when they were last woken */
-	uint64_t direct_work_ns;   /* the sum of item.work over all direct reads */
 	struct list later;	   /* ready connections that have used up this iteration's budget */
 	size_t in_flight_bytes;	   /* the sum over all connections */
 	bool cut_off;		   /* no node serves this gateway's requests */

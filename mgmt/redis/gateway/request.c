@@ -366,6 +366,7 @@ void request_begin(struct request *r)
 	} else {
 		r->job.run = job_run;
 		r->job.done = job_done;
+		r->job.barrier = r->connection->barrier;
 		r->job.may_write = command_writes(c);
 		r->job.deliver = c->run == strings_get ? deliver_get : NULL;
 		r->job.adds =

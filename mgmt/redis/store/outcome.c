@@ -53,7 +53,7 @@ void outcome_reply(struct reply *r, enum outcome o)
 		[OUTCOME_OVER_LIMIT] =
 			"ERR the command exceeds the limits of a transaction; nothing was changed",
 		[OUTCOME_TOO_SLOW] =
-			"ERR the scripts of this transaction together exceed [redis] script_ms; "
+			"ERR the commands of this transaction together exceed [redis] script_ms; "
 			"nothing was changed. Divide it",
 		[OUTCOME_SKIPPED] =
 			"TRYAGAIN an earlier command of this pipeline has failed; nothing was "

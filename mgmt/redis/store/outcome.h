@@ -21,7 +21,7 @@ enum outcome {
 	OUTCOME_TOO_LARGE,
 	OUTCOME_OLD_RELEASE,
 	OUTCOME_OVER_LIMIT, /* it does not fit in one transaction */
-	OUTCOME_TOO_SLOW,   /* the scripts of an EXEC have used up their CPU time */
+	OUTCOME_TOO_SLOW,   /* the commands of an EXEC have used up their CPU time */
 	OUTCOME_SKIPPED,    /* an earlier command of its pipeline has timed out */
 	/* The command may have had an effect. */
 	OUTCOME_UNKNOWN,

@@ -21,6 +21,7 @@
 
 #include "mgmt/redis/store/alarm.h"
 #include "mgmt/redis/store/backend.h"
+#include "mgmt/redis/store/budget.h"
 #include "mgmt/redis/store/layout.h"
 #include "mgmt/redis/store/margin.h"
 #include "mgmt/redis/store/outcome.h"
@@ -37,6 +38,7 @@ struct job {
 	 * holds.
 	 */
 	size_t (*run)(struct job *j, struct item *item);
+	/* It must not read directly, because the batch's item may be from the latest such read. */
 	void (*done)(struct job *j, enum outcome outcome);
 	/*
 	 * Optional, for a job that only reads the value. At the front of a batch, this one call
@@ -51,6 +53,7 @@ struct job {
 	bool is_listing;
 	bool adds; /* equivalent to INCRBY delta, which needs no read */
 	int64_t delta;
+	uint64_t barrier; /* that a direct read must follow (backend.h); 0 for the next one */
 	/* May be NULL. The first run of a job that only deletes assumes it, and needs no read. */
 	const struct cairn_version *likely_version;
 
@@ -64,6 +67,7 @@ struct job {
 struct queues {
 	struct backend *backend;
 	struct alarms *alarms;
+	struct budget *budget;
 	uint64_t timeout_ns; /* counted from when a job reaches the front of its queue */
 	struct table by_name;
 	struct list ready, urgent;
@@ -87,7 +91,7 @@ struct queues {
 	} count;
 };
 
-/* The caller first sets backend, alarms, timeout_ns and by_name.seed, and zeroes the rest. */
+/* The caller first sets the first four fields and by_name.seed, and zeroes the rest. */
 void queue_init_all(struct queues *all);
 
 /* Frees all memory. No job may be queued. */
@@ -129,7 +133,10 @@ struct queue_hold {
 void queue_hold(struct queues *all, struct text name, struct queue_hold *hold);
 void queue_release(struct queue_hold *hold);
 
-/* Start the ready queues. Deferring this step lets jobs that arrive together share a batch. */
+/*
+ * Start the ready queues, until the budget is spent. Deferring this step lets jobs that arrive
+ * together share a batch.
+ */
 void queue_run(struct queues *all);
 
 #endif

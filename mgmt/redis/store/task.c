@@ -137,7 +137,8 @@ void task_start(struct task *t)
 	} else if (!t->keys->next && !t->proves_absence) {
 		t->job = (struct job) { .run = job_run,
 					.done = job_done,
-					.needs_version = t->needs_version };
+					.needs_version = t->needs_version,
+					.barrier = t->barrier };
 		queue_add(t->executor->queues, t->keys->key, &t->job);
 	} else {
 		executor_add(t->executor, t);

@@ -57,6 +57,7 @@ struct task {
 	void (*done)(struct task *t, enum outcome outcome);
 	bool proves_absence; /* `run` needs each key's `absence` */
 	bool needs_version;  /* run only on unmodified items, as in struct job */
+	uint64_t barrier;    /* as in struct job */
 
 	struct executor *executor;
 	struct account *account;
@@ -66,7 +67,7 @@ struct task {
 
 	/* Results of the last run. */
 	bool wrote;
-	bool is_oversized; /* see task_has_memory() */
+	bool is_oversized; /* see task_has_memory(); `run` may set it too */
 	size_t work;	   /* the growth of item.work */
 
 	/* Private. */

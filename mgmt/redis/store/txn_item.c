@@ -22,12 +22,6 @@ uint8_t txn_item_access(struct text name, enum item_knowledge needs, bool writes
 	return access | TXN_STAT;
 }
 
-struct cairn_version txn_item_version(struct op_ts version)
-{
-	return (struct cairn_version) { version.version, writer_node(version.writer),
-					writer_incarnation(version.writer) };
-}
-
 void txn_item_load(struct item *item, const struct txn_key *k)
 {
 	if (!(k->access & (TXN_STAT | TXN_READ)))

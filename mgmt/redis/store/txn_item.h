@@ -20,6 +20,10 @@ void txn_item_load(struct item *item, const struct txn_key *k);
 bool txn_item_store(const struct item *item, struct txn_key *k, struct buffer *values,
 		    size_t bytes_max);
 
-struct cairn_version txn_item_version(struct op_ts version);
+static inline struct cairn_version txn_item_version(struct op_ts version)
+{
+	return (struct cairn_version) { version.version, writer_node(version.writer),
+					writer_incarnation(version.writer) };
+}
 
 #endif

@@ -188,6 +188,7 @@ int64_t clocks_left_ms(struct clocks *c, const struct deadline *d, uint64_t now_
 void clocks_bound(const struct clocks *c, uint64_t at_ns, struct clocks_bound *ret)
 {
 	memset(ret, 0, sizeof(*ret));
+	ret->at_ns = at_ns;
 	for (uint8_t n = 0; n < NODES_MAX; n++) {
 		const struct steady_clock *s = c->steady[n];
 
@@ -197,7 +198,7 @@ void clocks_bound(const struct clocks *c, uint64_t at_ns, struct clocks_bound *r
 			uint64_t ms = ns / NSEC_PER_MSEC;
 
 			ret->steady[n][i] =
-				(struct steady_bound) { s[i].generation, ms,
+				(struct steady_bound) { s[i].generation, is_held(c, n, &s[i]), ms,
 							ms - min_u64(ms, s[i].first_ms) };
 		}
 	}
@@ -219,6 +220,19 @@ bool clocks_bound_precedes(const struct clocks_bound *b, const struct deadline *
 		    (s[i].generation != generation && d->due_ms <= d->began_ms + s[i].age_ms))
 			return false;
 	return i != 0 && d->due_ms > d->began_ms;
+}
+
+int64_t clocks_bound_left_ms(const struct clocks_bound *b, const struct deadline *d,
+			     uint64_t now_ns)
+{
+	if (d->clock == 0 || now_ns > b->at_ns || !clocks_bound_precedes(b, d))
+		return 0;
+	const struct steady_bound *s = b->steady[writer_node(d->clock)];
+	uint64_t early_ms = (b->at_ns - now_ns + NSEC_PER_MSEC - 1) / NSEC_PER_MSEC;
+
+	if (s->is_held || s->generation != writer_incarnation(d->clock))
+		return 0;
+	return (int64_t)min_u64(d->due_ms - s->ms + early_ms, d->due_ms - d->began_ms - 1);
 }
 
 uint8_t clocks_reporting(const struct clocks *c, uint64_t within_ns, uint64_t now_ns)

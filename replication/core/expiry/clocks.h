@@ -78,18 +78,27 @@ int64_t clocks_left_ms(struct clocks *c, const struct deadline *d, uint64_t now_
 
 /* Upper bounds of what a node takes the clocks to read up to some time. */
 struct clocks_bound {
+	uint64_t at_ns; /* that time */
 	uint64_t wall_ms;
 	struct steady_bound {
 		uint32_t generation;
+		bool is_held;
 		uint64_t ms, age_ms; /* the reading, and the time since the clock started */
 	} steady[NODES_MAX][CLOCKS_PER_NODE];
 };
 
-/* Set ret->steady for the time up to at_ns. */
+/* Set all but ret->wall_ms for the time up to at_ns. */
 void clocks_bound(const struct clocks *c, uint64_t at_ns, struct clocks_bound *ret);
 
 /* Return true if the key is certainly not due. Any deadline and any bound may be passed. */
 bool clocks_bound_precedes(const struct clocks_bound *b, const struct deadline *d);
+
+/*
+ * Return the remaining TTL at now_ns, as a node reports it to clients, or up to 2 ms more. Returns
+ * 0 unless the TTL is on a node's newest clock and that clock advances steadily.
+ */
+int64_t clocks_bound_left_ms(const struct clocks_bound *b, const struct deadline *d,
+			     uint64_t now_ns);
 
 /*
  * Return the wall-clock time that a majority of `nodes` has reached, or 0 if too few have reported

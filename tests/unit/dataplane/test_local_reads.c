@@ -433,6 +433,25 @@ static void a_ttl_is_readable_until_shortly_before_it_ends(void **state)
 	assert_false(is_live(0, 6));
 }
 
+static void the_clocks_bound_gives_the_remaining_ttl(void **state)
+{
+	struct clocks c = { .base_ns = 1, .drift_ppm = 200 };
+	const struct deadline d = { 9000, 1000, writer_make(1, 4) };
+	struct clocks_bound bound;
+
+	(void)state;
+	c.steady[1][0] = (struct steady_clock) { 4, 1000 * MS, 1, 1 };
+	clocks_bound(&c, 500 * MS, &bound);
+	assert_int_equal(clocks_bound_left_ms(&bound, &d, 1), 7999);
+	for (uint64_t now_ns = 5 * MS; now_ns < 250 * MS; now_ns += 1234567)
+		assert_in_range(clocks_bound_left_ms(&bound, &d, now_ns) -
+					clocks_left_ms(&c, &d, now_ns),
+				0, 2);
+	c.held = 1u << 1;
+	clocks_bound(&c, 500 * MS, &bound);
+	assert_int_equal(clocks_bound_left_ms(&bound, &d, MS), 0);
+}
+
 /* Compares the bound with the node's own decision, across restarts of the clock's owner. */
 static void the_clocks_bound_never_hides_an_expiry(void **state)
 {
@@ -741,6 +760,7 @@ int main(void)
 		HERMES(a_ttl_is_readable_until_shortly_before_it_ends),
 		RAFT(a_ttl_is_readable_until_shortly_before_it_ends),
 		cmocka_unit_test(the_clocks_bound_never_hides_an_expiry),
+		cmocka_unit_test(the_clocks_bound_gives_the_remaining_ttl),
 		HERMES(the_published_lease_ends_first),
 		RAFT(only_a_current_raft_leader_is_readable),
 		HERMES(merged_reads_equal_single_ones),

@@ -395,7 +395,7 @@ static void test_an_exec_that_runs_out_of_time_changes_nothing(void **state)
 	rig->gateway[0].settings.script_ms = 10;
 	check(&a,
 	      "multi\nmset x 1 y 1\neval 'repeat until false' 0\neval 'return 1' 0\nexec\ndbsize",
-	      "+OK;+QUEUED;+QUEUED;+QUEUED;-ERR the scripts of this transaction;:0");
+	      "+OK;+QUEUED;+QUEUED;+QUEUED;-ERR the commands of this transaction;:0");
 }
 
 static void test_time_advances_between_starts(void **state)

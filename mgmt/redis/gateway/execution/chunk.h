@@ -43,6 +43,7 @@ struct chunk {
 	struct convoy_member convoy;
 	struct throttle_waiter throttled;
 	bool is_throttled; /* the last run was skipped or undone */
+	uint64_t work_ns;  /* estimated CPU time of the last run's commands, without scripts */
 	uint64_t began_ns;
 	uint64_t wait_until_ns; /* deadline for the throttle, per start */
 	struct text unreported, unpublished;

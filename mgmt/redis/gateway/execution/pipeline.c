@@ -166,7 +166,10 @@ void pipeline_run(struct connection *c)
 	p->skips_waiting = false;
 	if (p->is_broken && has_recovered(c))
 		p->is_broken = false;
-	while (p->waiting && p->waiting == c->first)
+	const uint64_t effort_max = direct_effort_ns(c) + BUDGET_TURN_NS;
+
+	/* connection_advance() grants another turn if a command has ended. */
+	while (p->waiting && p->waiting == c->first && direct_effort_ns(c) < effort_max)
 		if (!read_directly(p))
 			start_group(p);
 }
