@@ -382,3 +382,23 @@ void blob_pool_give(struct blob_pool *p, const uint8_t *blob)
 	c->needed -= c->over == 0;
 	repay(p);
 }
+
+/* Rounds up, to cover the slot's part of page_remainder. */
+static uint32_t shared_charge(const struct blob_pool *p, uint32_t bytes)
+{
+	return p->classes[p->class_of[(bytes + BLOB_UNIT - 1) / BLOB_UNIT]].charge + 1;
+}
+
+bool blob_pool_charge(struct blob_pool *p, uint32_t bytes)
+{
+	if (blob_pool_unused(p) < shared_charge(p, bytes))
+		return false;
+	p->used += shared_charge(p, bytes);
+	return true;
+}
+
+void blob_pool_refund(struct blob_pool *p, uint32_t bytes)
+{
+	p->used -= shared_charge(p, bytes);
+	repay(p);
+}

@@ -109,6 +109,13 @@ uint32_t blob_pool_owner(const struct blob_pool *p, const uint8_t *address);
 /* Frees a slot. */
 void blob_pool_give(struct blob_pool *p, const uint8_t *blob);
 
+/*
+ * A slot with several users is charged once for each, so that the pool's usage does not depend on
+ * which slots are shared. blob_pool_charge returns false, and charges nothing, if the pool is full.
+ */
+bool blob_pool_charge(struct blob_pool *p, uint32_t bytes);
+void blob_pool_refund(struct blob_pool *p, uint32_t bytes);
+
 /* Returns the size of the slot that would be allocated for `bytes`. */
 static inline uint32_t blob_pool_capacity(const struct blob_pool *p, uint32_t bytes)
 {

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "storage/body.h"
+#include "storage/body_priv.h"
 
-#include "replication/core/crc.h"
-#include "replication/core/transfer/pieces.h"
+#include "replication/core/crc_long.h"
 #include "storage/record.h"
 
 #define SLOT_BYTES 480u	 /* minimum memory per slot, reached with a 1-byte last fragment */
@@ -30,6 +29,7 @@ static uint32_t chains_for(uint64_t blob_bytes)
 uint64_t bodies_size(uint64_t blob_bytes)
 {
 	return round_up(slots_for(blob_bytes) * sizeof(uint8_t *), 64) +
+	       round_up(slots_for(blob_bytes), 64) +
 	       2 * round_up(chains_for(blob_bytes) * sizeof(uint32_t), 64);
 }
 
@@ -45,6 +45,7 @@ void bodies_init(struct bodies *b, void *mem, uint64_t blob_bytes, struct blob_p
 			       .slot_max = slots_for(blob_bytes),
 			       .slot_end = 1,
 			       .chain_mask = chains_for(blob_bytes) - 1 };
+	b->sharers = (uint8_t *)b->slots + round_up(b->slot_max * sizeof(uint8_t *), 64);
 	memset(mem, 0, 2 * chains);
 	blob_pool_share(pool, b->slots);
 }
@@ -187,6 +188,7 @@ static uint32_t slot_alloc(struct bodies *b, uint32_t bytes)
 	else
 		b->slot_free = (uint32_t)(uintptr_t)b->slots[slot];
 	b->slots[slot] = blob;
+	b->sharers[slot] = 0;
 	return slot;
 }
 
@@ -218,13 +220,39 @@ static uint32_t *slot_at(const struct bodies *b, uint32_t body, uint32_t pieces,
 	return (uint32_t *)(void *)b->slots[list[piece / BODY_LIST_MAX]] + piece % BODY_LIST_MAX;
 }
 
+/* Returns the slot of one of the base's fragments, which is then present in both, or BODY_NONE. */
+static uint32_t share_piece(struct bodies *b, uint32_t base, uint32_t piece)
+{
+	uint32_t bytes = body_at(b, base)->reference.bytes, slot;
+
+	if (is_inline(bytes))
+		return BODY_NONE;
+	slot = *slot_at(b, base, pieces_of(bytes), piece) & ~BODY_PRESENT;
+	if (b->sharers[slot] == UINT8_MAX || !blob_pool_charge(b->pool, piece_length(bytes, piece)))
+		return BODY_NONE;
+	b->sharers[slot]++;
+	return slot | BODY_PRESENT;
+}
+
+static void release_piece(struct bodies *b, uint32_t listed, uint32_t bytes)
+{
+	const uint32_t slot = listed & ~BODY_PRESENT;
+
+	if (b->sharers[slot] == 0) {
+		slot_free(b, slot);
+		return;
+	}
+	b->sharers[slot]--;
+	blob_pool_refund(b->pool, bytes);
+}
+
 /* Frees the first `count` fragments, the first `lists` lists and the header. */
 static void free_parts(struct bodies *b, uint32_t body, uint32_t count, uint32_t lists)
 {
-	uint32_t pieces = pieces_of(body_at(b, body)->reference.bytes);
+	uint32_t bytes = body_at(b, body)->reference.bytes, pieces = pieces_of(bytes);
 
 	for (uint32_t i = 0; i < count; i++)
-		slot_free(b, *slot_at(b, body, pieces, i) & ~BODY_PRESENT);
+		release_piece(b, *slot_at(b, body, pieces, i), piece_length(bytes, i));
 	for (uint32_t i = 0; i < lists; i++)
 		slot_free(b, list_at(b, body)[i]);
 	slot_free(b, body);
@@ -240,7 +268,7 @@ static uint32_t first_bytes(uint32_t bytes)
 }
 
 /* Allocates the lists and fragments. On failure, frees the whole body and returns false. */
-static bool fill(struct bodies *b, uint32_t body, uint32_t bytes)
+static bool fill(struct bodies *b, uint32_t body, uint32_t bytes, uint32_t base, const bool *shared)
 {
 	uint32_t pieces = is_inline(bytes) ? 0 : pieces_of(bytes), lists = body_lists_of(pieces),
 		 slot;
@@ -254,7 +282,10 @@ static bool fill(struct bodies *b, uint32_t body, uint32_t bytes)
 		list_at(b, body)[i] = slot;
 	}
 	for (uint32_t i = 0; i < pieces; i++) {
-		slot = slot_alloc(b, piece_length(bytes, i));
+		slot = shared && shared[i] ? share_piece(b, base, i) : BODY_NONE;
+		body_at(b, body)->came += slot != BODY_NONE;
+		if (slot == BODY_NONE)
+			slot = slot_alloc(b, piece_length(bytes, i));
 		if (slot == BODY_NONE) {
 			free_parts(b, body, i, lists);
 			return false;
@@ -266,13 +297,19 @@ static bool fill(struct bodies *b, uint32_t body, uint32_t bytes)
 
 uint32_t body_make(struct bodies *b, const struct reference *reference)
 {
+	return body_make_sharing(b, reference, BODY_NONE, NULL);
+}
+
+uint32_t body_make_sharing(struct bodies *b, const struct reference *reference, uint32_t base,
+			   const bool shared[PIECES_MAX])
+{
 	uint32_t body = slot_alloc(b, first_bytes(reference->bytes)), *chain;
 
 	must_dbg(body_find(b, reference->name) == BODY_NONE);
 	if (body == BODY_NONE)
 		return BODY_NONE;
 	*body_at(b, body) = (struct body) { .reference = *reference };
-	if (!fill(b, body, reference->bytes))
+	if (!fill(b, body, reference->bytes, base, shared))
 		return BODY_NONE;
 	chain = chain_of_name(b, reference->name);
 	body_at(b, body)->by_name = *chain;
@@ -305,7 +342,7 @@ bool body_spill(struct bodies *b, uint32_t body)
 	for (uint32_t i = 0; i < pieces_of(bytes); i++) {
 		memcpy(spill_data(b->spill, slot) + (size_t)i * PIECE_BYTES,
 		       b->slots[list[i] & ~BODY_PRESENT], piece_length(bytes, i));
-		slot_free(b, list[i] & ~BODY_PRESENT);
+		release_piece(b, list[i], piece_length(bytes, i));
 		list[i] &= BODY_PRESENT;
 	}
 	list[0] |= slot;
@@ -352,7 +389,8 @@ bool body_is_intact(const struct bodies *b, uint32_t body)
 	if (!body_is_loaded(b, body)) /* every read of the slot is checked against this */
 		return b->spill->slots[body_spill_slot(b, body)].crc == r->crc;
 	for (uint32_t piece = 0; piece < pieces_of(r->bytes); piece++)
-		crc = crc32c_update(crc, body_piece(b, body, piece), piece_length(r->bytes, piece));
+		crc = crc32c_update_long(crc, body_piece(b, body, piece),
+					 piece_length(r->bytes, piece));
 	return ~crc == r->crc;
 }
 

@@ -31,7 +31,7 @@ struct body {
 	struct reference reference;
 	uint64_t loose_ns; /* when it became loose */
 	uint32_t owner;	   /* entry number, or BODY_NO_OWNER */
-	uint32_t segment;  /* log segment of its first fragment; 0 if not logged */
+	uint32_t segment;  /* the oldest log segment that its recovery needs; 0 if not logged */
 	uint32_t by_name, by_owner;
 	uint32_t before, after; /* links in the loose list, or in that of waiting chunks */
 	uint32_t came;		/* fragments present */
@@ -68,6 +68,8 @@ static inline uint32_t body_lists_of(uint32_t pieces)
 struct bodies {
 	struct blob_pool *pool;
 	uint8_t **slots; /* allocations by number; 0 is unused */
+	uint8_t *
+		sharers; /* by number: the further bodies that have this fragment (body_splice.h) */
 	uint32_t slot_max, slot_end, slot_free;
 	uint32_t *by_name, *by_owner; /* hash chain heads */
 	uint32_t chain_mask;

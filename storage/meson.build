@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # The log and the store reach the disk through blockdev.h. The io_uring implementation is a
 # separate library, because the simulator supplies its own.
-storage_sources = files('blob_pool.c', 'body.c', 'crc_long.c', 'key_index.c', 'pace.c', 'record.c',
+storage_sources = files('blob_pool.c', 'body.c', 'body_splice.c', 'key_index.c', 'pace.c', 'record.c',
   'key_order.c', 'schedule.c', 'spill.c', 'spill_io.c',
   'store.c', 'store_list.c', 'store_reader.c', 'superblock.c', 'superblock_form.c', 'wal.c',
   'wal_read.c', 'wal_recover.c', 'wal_scrub.c', 'wal_segment.c')

@@ -2,9 +2,9 @@
 /* record.c: encoding and checking of what the log consists of. Every check comes before the use. */
 #include "storage/record.h"
 
-#include "replication/core/expiry/clocks.h"
 #include "replication/core/crc.h"
 #include "replication/core/edit.h"
+#include "replication/core/expiry/clocks.h"
 #include "replication/core/transfer/pieces.h"
 
 /* A batch this size or smaller adds at most one block per record; wal_can_append counts on it. */
@@ -35,6 +35,7 @@ static const struct lengths {
 	[RECORD_SESSION] = { .value_max = RAFT_ENTRY_BYTES_MAX },
 	[RECORD_BODY] = { .value_max = PIECE_BYTES },
 	[RECORD_CLOCKS] = { .value_max = CLOCKS_BYTES_MAX },
+	[RECORD_SPLICE] = { .value_max = SPLICE_BYTES_MAX },
 };
 
 _Static_assert(ARRAY_LEN(lengths) == RECORD_KIND_COUNT, "all kinds");
@@ -149,6 +150,10 @@ static bool body_fields_ok(const uint8_t *p)
 	if (p[22] != 0 || load_u16(p + 20) >= SHARDS_MAX || load_u64(p + 32) > UINT32_MAX ||
 	    load_u64(p + 40) != 0 || bytes == 0 || bytes > BODY_BYTES_MAX)
 		return false;
+	if (p[23] == RECORD_SPLICE)
+		return piece == 0 &&
+		       splice_is_valid((struct splice) { p + RECORD_HEAD_BYTES, value_bytes },
+				       bytes);
 	return piece < pieces_of(bytes) &&
 	       (value_bytes == 0 || value_bytes == piece_length(bytes, piece));
 }
@@ -187,7 +192,7 @@ static bool fields_ok(const uint8_t *p, uint32_t end, uint32_t total)
 
 	if (kind >= RECORD_KIND_COUNT || !padding_ok(p, end, total))
 		return false;
-	if (kind == RECORD_BODY)
+	if (kind == RECORD_BODY || kind == RECORD_SPLICE)
 		return body_fields_ok(p);
 	if (kind >= RECORD_SEGMENT)
 		return log_fields_ok(p);
@@ -292,6 +297,14 @@ void record_of_piece(struct record *ret_record, uint16_t shard, const struct ref
 		.value_bytes = (uint16_t)(data ? piece_length(body->bytes, piece) : 0),
 		.shard = shard,
 	};
+}
+
+void record_of_splice(struct record *ret_record, uint16_t shard, const struct reference *result,
+		      struct splice s)
+{
+	record_of_piece(ret_record, shard, result, 0, s.data);
+	ret_record->kind = RECORD_SPLICE;
+	ret_record->value_bytes = (uint16_t)s.bytes;
 }
 
 struct reference record_reference(const struct record *r)

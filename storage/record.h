@@ -28,6 +28,7 @@
  *   base     ENTRY, USER: kind | flags << 8; HARD: vote   value  all but HARD: data
  * BODY says in
  *   version, writer  the body's name   epoch  its bytes   base  which piece   client  CRC32C of all
+ * SPLICE says the same about its result, except for base.
  * SEGMENT says in
  *   version  its number   client  that of the oldest one needed   request  places: of that one,
  *   and, << 32, of the next one
@@ -38,6 +39,7 @@
 #include "replication/core/crc.h"
 #include "replication/core/entry.h"
 #include "replication/core/raft_types.h"
+#include "replication/core/transfer/splice.h"
 #include "replication/core/value_meta.h"
 #include "storage/blockdev.h"
 
@@ -73,9 +75,10 @@ enum record_kind {
 		11,	  /* all of these of a shard have been written, from segment `version` on */
 	RECORD_BODY = 12, /* value: a piece of a body; none: the body is void (body.h) */
 	RECORD_CLOCKS = 13, /* value: a shard's clocks (core/clocks.h); may get lost */
+	RECORD_SPLICE = 14, /* value: how to build a body from another (transfer/splice.h) */
 };
 
-#define RECORD_KIND_COUNT    (RECORD_CLOCKS + 1u)
+#define RECORD_KIND_COUNT    (RECORD_SPLICE + 1u)
 #define RECORD_RESET_CLIENTS 1u
 
 struct record {
@@ -163,6 +166,10 @@ void record_to_raft(const struct record *r, struct raft_record *ret_raft);
 void record_of_piece(struct record *ret_record, uint16_t shard, const struct reference *body,
 		     uint32_t piece, const uint8_t *data);
 struct reference record_reference(const struct record *r);
+
+/* Builds the record of a splice. record_reference returns its `result`. */
+void record_of_splice(struct record *ret_record, uint16_t shard, const struct reference *result,
+		      struct splice s);
 
 static inline bool record_is_raft(const struct record *r)
 {

@@ -3,7 +3,7 @@
 #ifndef CAIRN_STORAGE_SPILL_PRIV_H
 #define CAIRN_STORAGE_SPILL_PRIV_H
 
-#include "storage/crc_long.h"
+#include "replication/core/crc_long.h"
 #include "storage/spill.h"
 
 static inline uint8_t *data_of(const struct spill *s, uint32_t buffer)

@@ -69,27 +69,31 @@ struct superblock {
 #define SUPERBLOCK_JOINING 0x01u /* formatted to join: founds nothing, is told who takes part */
 #define SUPERBLOCK_WITNESS 0x02u /* formatted to vote, not to hold data */
 
-#define FEATURE_BODIES	 0x01u	/* there may be large values: RECORD_BODY, and metadata */
-#define FEATURE_VERSIONS 0x02u	/* versions of the cluster begin above some number */
-#define FEATURE_BEGUN	 0x04u	/* unsafe recovery is not finished: no node may start with it */
-#define FEATURE_EDITS	 0x08u	/* there may be deadlines, RECORD_CLOCKS, and EDITs in a Raft log */
-#define FEATURE_SEALS	 0x10u	/* a Raft hard state may have a sealed term */
-#define FEATURE_PRUNING	 0x20u	/* temporary: an unfinished Raft snapshot has pruned keys */
-#define FEATURE_SEQUENCE 0x100u /* there may be a sequence record, whose parts a start must apply \
-				 */
-#define FEATURE_LOCKS	 0x80u	/* there may be locks, and steps of transactions in a Raft log */
-#define FEATURE_EVIDENCE 0x400u /* the log holds writes that the cluster has lost: leave it alone \
-				 */
-#define FEATURE_LONG 0x800u	/* there may be inline values above VALUE_BYTES_MAX */
+#define FEATURE_BODIES	 0x01u /* there may be large values: RECORD_BODY, and metadata */
+#define FEATURE_VERSIONS 0x02u /* versions of the cluster begin above some number */
+#define FEATURE_BEGUN	 0x04u /* unsafe recovery is not finished: no node may start with it */
+#define FEATURE_EDITS	 0x08u /* there may be deadlines, RECORD_CLOCKS, and EDITs in a Raft log */
+#define FEATURE_SEALS	 0x10u /* a Raft hard state may have a sealed term */
+#define FEATURE_PRUNING	 0x20u /* temporary: an unfinished Raft snapshot has pruned keys */
+#define FEATURE_SEQUENCE                                                                      \
+	0x100u		    /* there may be a sequence record, whose parts a start must apply \
+			     */
+#define FEATURE_LOCKS 0x80u /* there may be locks, and steps of transactions in a Raft log */
+#define FEATURE_EVIDENCE                                                                      \
+	0x400u		    /* the log holds writes that the cluster has lost: leave it alone \
+			     */
+#define FEATURE_LONG 0x800u /* there may be inline values above VALUE_BYTES_MAX */
+
+#define FEATURE_SPLICED 0x10000u /* there may be a RECORD_SPLICE */
 
 #define FEATURE_RAISED_EARLIER 0x3200u /* one bit for each earlier cluster version */
-#define FEATURE_RAISED_0_7 0x4000u /* the cluster version may be 0.7.0 or later */
-#define FEATURE_RAISED_0_8 0x8000u /* the cluster version may be 0.8.0 or later */
+#define FEATURE_RAISED_0_7     0x4000u /* the cluster version may be 0.7.0 or later */
+#define FEATURE_RAISED_0_8     0x8000u /* the cluster version may be 0.8.0 or later */
 
-#define FEATURES_KNOWN                                                                       \
-	(FEATURE_BODIES | FEATURE_VERSIONS | FEATURE_BEGUN | FEATURE_EDITS | FEATURE_SEALS | \
-	 FEATURE_EVIDENCE | FEATURE_LOCKS | FEATURE_PRUNING | FEATURE_SEQUENCE |             \
-	 FEATURE_LONG | FEATURE_RAISED_EARLIER | FEATURE_RAISED_0_7 | FEATURE_RAISED_0_8)
+#define FEATURES_KNOWN                                                                          \
+	(FEATURE_BODIES | FEATURE_VERSIONS | FEATURE_BEGUN | FEATURE_EDITS | FEATURE_SEALS |    \
+	 FEATURE_EVIDENCE | FEATURE_LOCKS | FEATURE_PRUNING | FEATURE_SEQUENCE | FEATURE_LONG | \
+	 FEATURE_SPLICED | FEATURE_RAISED_EARLIER | FEATURE_RAISED_0_7 | FEATURE_RAISED_0_8)
 
 /*
  * Returns the features that a log needs before it records this cluster version (enum release). An

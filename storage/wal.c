@@ -184,6 +184,8 @@ static __attribute__((noinline)) uint32_t features_of(const struct record *r)
 {
 	if (r->kind == RECORD_CLOCKS || (r->flags & ENTRY_EXPIRED))
 		return FEATURE_EDITS;
+	if (r->kind == RECORD_SPLICE)
+		return FEATURE_SPLICED;
 	return FEATURE_BODIES | (value_is_timed(r->flags, r->value) ? FEATURE_EDITS : 0) |
 	       (value_lock_bits(r->flags, r->value) != 0 ? FEATURE_LOCKS : 0);
 }
@@ -381,8 +383,7 @@ static int submit(struct wal *w, uint64_t now_ns, bool is_paced)
 	}
 	while (rc == 0 && in_flight(w) < w->config.batches_in_flight_max && may_write(w)) {
 		if (w->submitted + 1 == w->open) {
-			if (w->batch->record_count == 0 ||
-			    (is_paced && now_ns < open_until_ns(w)))
+			if (w->batch->record_count == 0 || (is_paced && now_ns < open_until_ns(w)))
 				break;
 			close_open(w);
 		}

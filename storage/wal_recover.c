@@ -56,7 +56,7 @@
 #include <errno.h>
 
 #include "replication/core/crc.h"
-#include "storage/crc_long.h"
+#include "replication/core/crc_long.h"
 #include "storage/wal_priv.h"
 
 #define UNREADABLE_MAX 64u /* blocks behind the end: a disk with more of them is broken */

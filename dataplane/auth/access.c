@@ -2,6 +2,7 @@
 #include "dataplane/auth/access.h"
 
 #include "replication/core/expiry/lease_record.h"
+#include "replication/core/transfer/splice.h"
 #include "replication/core/txn/get_many.h"
 #include "replication/core/txn/lock.h"
 #include "replication/core/wire/range.h"
@@ -59,10 +60,16 @@ static uint32_t rights_needed(const struct wire_message *m)
 {
 	switch ((int)m->type) {
 	case WIRE_OPEN:
-	case WIRE_TXN:	 /* the sequencer checks each key of the program */
-	case WIRE_PIECE: /* has no effect without a permitted update */
-	case WIRE_WANT:	 /* limited to the results of permitted reads by guard_may_fetch */
+	case WIRE_TXN:	/* the sequencer checks each key of the program */
+	case WIRE_WANT: /* limited to the results of permitted reads by guard_may_fetch */
 		return 0;
+	case WIRE_PIECE:
+		/*
+		 * A fragment has no effect without a permitted update. The outcome of a splice
+		 * reveals its base, and it names no key, so the client must be able to read all
+		 * keys.
+		 */
+		return m->id == SPLICE_PIECE_ID ? KEYRING_READ : 0;
 	case WIRE_CHANGES:
 	case WIRE_GET:
 		return KEYRING_READ;

@@ -33,6 +33,7 @@ struct large_messages {
 	struct queue_message queued[QUEUE_MAX];
 	struct raft_held held[RAFT_HELD_MAX];
 	uint8_t staged[STAGE_SLOTS_MAX][PIECE_BYTES];
+	uint8_t splices[SPLICE_STAGE_SLOTS][SPLICE_BYTES_MAX];
 };
 
 struct want_queue {

@@ -99,6 +99,23 @@ bool pushed_store(struct large *l, const struct transfer *t, const struct staged
 /* Returns the peers to which a client's body can be pushed without offering it first. */
 uint8_t pushed_peers(const struct large *l, const struct transfer *t);
 
+/* Stages a PIECE message with SPLICE_PIECE_ID. */
+void spliced_add(struct large *l, const struct wire_header *h, const struct wire_message *m);
+
+/* Assigns any splice of a client's request to the body `name`. `e` is the key, or NULL. */
+void spliced_name(struct large *l, const struct wire_header *h, uint64_t request,
+		  const struct entry *e, struct op_ts name);
+
+/* Returns whether the body has a staged splice that no transfer has tried. */
+bool spliced_is_staged(const struct large *l, uint16_t shard, struct op_ts name);
+
+/*
+ * spliced_make builds and logs a body from its staged splice, or returns BODY_NONE. spliced_begin
+ * then marks the fragments that the body's new transfer need not request.
+ */
+uint32_t spliced_make(struct large *l, const struct wire_header *h, const struct reference *r);
+void spliced_begin(const struct large *l, struct transfer *t);
+
 /* Requests as many fragments as the window allows. */
 void large_request(struct large *l, struct transfer *t);
 

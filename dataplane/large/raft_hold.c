@@ -95,8 +95,10 @@ bool large_holds(struct large *l, const struct frame_info *info, const struct wi
 {
 	bool behind = m->entry.index != 0 && l->held_count[h->shard] != 0;
 	struct reference r;
-	bool missing =
-		replica_reference(l->base->replica[h->shard], m, &r) && !ensure(l, info, h, m, &r);
+	bool refers = replica_reference(l->base->replica[h->shard], m, &r);
+	/* Its base may be a held entry's value. Fetching each value would never catch up. */
+	bool keeps_splice = refers && behind && spliced_is_staged(l, h->shard, r.name);
+	bool missing = refers && !keeps_splice && !ensure(l, info, h, m, &r);
 
 	if (!missing && !behind) {
 		end_transfer(l, m);

@@ -189,7 +189,11 @@ struct transfer *transfer_open(struct large *l, const struct frame_info *info,
 	body = body_find(l->bodies, r->name);
 	if (body != BODY_NONE) /* fragments from before the restart */
 		drop(l, body);
-	body = body_make(l->bodies, r);
+	body = spliced_make(l, h, r);
+	const bool is_spliced = body != BODY_NONE;
+
+	if (!is_spliced)
+		body = body_make(l->bodies, r);
 	if (body == BODY_NONE)
 		return NULL;
 	body_at(l->bodies, body)->shard = h->shard;
@@ -211,6 +215,8 @@ struct transfer *transfer_open(struct large *l, const struct frame_info *info,
 	pieces_begin(&t->pieces, r->bytes);
 	pieces_adapt(&t->pieces, l->base->config.queue_ns,
 		     congestion_limit(transfer_path(l, t).window, PIECES_WINDOW_MAX));
+	if (is_spliced)
+		spliced_begin(l, t);
 	return t;
 }
 

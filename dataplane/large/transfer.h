@@ -45,14 +45,16 @@ enum transfer_state {
 
 struct transfer {
 	struct reference reference;
-	uint32_t body;	    /* index in the store */
-	uint8_t state;	    /* enum transfer_state */
-	uint8_t from;	    /* node, or WIRE_NODE_CLIENT */
-	uint8_t offered_by; /* bitmap of nodes that offered it and await an acknowledgement */
-	uint8_t served;	    /* bitmap of the peers that have been sent the first fragment */
-	uint8_t have;	    /* REPLICATING: nodes that have it */
-	bool bypassed;	    /* started ahead of queued updates */
-	bool is_exclusive;  /* see exclusive.c */
+	uint32_t body;	      /* index in the store */
+	uint8_t state;	      /* enum transfer_state */
+	uint8_t from;	      /* node, or WIRE_NODE_CLIENT */
+	uint8_t offered_by;   /* bitmap of nodes that offered it and await an acknowledgement */
+	uint8_t served;	      /* bitmap of the peers that have been sent the first fragment */
+	uint8_t have;	      /* REPLICATING: nodes that have it */
+	bool bypassed;	      /* started ahead of queued updates */
+	bool is_exclusive;    /* see exclusive.c */
+	bool is_spliced;      /* the body was built from a splice */
+	bool is_only_spliced; /* which omitted nothing, so the body was complete at once */
 	uint16_t shard;
 	uint16_t message_bytes;		/* length of the saved message, or 0 */
 	uint32_t summed;		/* fragments included in `crc` */

@@ -97,6 +97,16 @@ void log_body_settle(struct log *l, uint32_t body)
 		settle(l, copy);
 }
 
+void log_body_place_with(struct log *l, uint32_t body, uint32_t base)
+{
+	struct body_copy *earlier = find(l, body_at(l->bodies, body)->reference.name);
+
+	if (earlier)
+		memset(earlier->segment, 0, sizeof(earlier->segment));
+	log_body_settle(l, base);
+	body_set_segment(l->bodies, body, body_at(l->bodies, base)->segment);
+}
+
 void log_body_placed(struct log *l)
 {
 	for (uint32_t i = 0; i < ARRAY_LEN(l->copies); i++)

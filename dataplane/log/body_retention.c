@@ -174,29 +174,30 @@ bool log_body_has(const struct log *l, const struct entry *e)
 
 /* ---- recovery -------------------------------------------------------------------------------- */
 
-/* Returns the oldest body that nothing can still refer to, or BODY_NONE. */
-static uint32_t oldest_unneeded(const struct log *l)
+bool log_body_evict(struct log *l)
 {
 	uint32_t body = l->bodies->oldest;
 
 	while (body != BODY_NONE && is_needed(l, body))
 		body = body_at(l->bodies, body)->after;
-	return body;
+	if (body == BODY_NONE)
+		return false;
+	/* Either its drop was not logged, or the update that refers to it comes later. */
+	body_free(l->bodies, body);
+	l->evicted_body = true;
+	return true;
 }
 
 /* Allocates a body whose fragments are yet to be replayed. Returns BODY_NONE if memory is full. */
 static uint32_t allocate(struct log *l, uint16_t shard, const struct reference *r)
 {
-	uint32_t body, old;
+	uint32_t body;
 
 	/* The node may have borrowed memory to copy this body (large/copy_space.c). */
 	l->bodies->pool->borrows = true;
-	while ((body = body_make(l->bodies, r)) == BODY_NONE &&
-	       (old = oldest_unneeded(l)) != BODY_NONE) {
-		/* Either its drop was not logged, or the update that refers to it comes later. */
-		body_free(l->bodies, old);
-		l->evicted_body = true;
-	}
+	do
+		body = body_make(l->bodies, r);
+	while (body == BODY_NONE && log_body_evict(l));
 	if (body != BODY_NONE)
 		body_at(l->bodies, body)->shard = shard;
 	return body;

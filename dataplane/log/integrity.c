@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "dataplane/log/integrity.h"
 
-#include "replication/core/crc.h"
+#include "replication/core/crc_long.h"
 
 #define SAMPLE_NS_PER_BYTE 12u /* about 100 times what the checksum takes */
 
@@ -70,8 +70,8 @@ void integrity_sample_body(struct log *l, const struct entry *e)
 
 static uint32_t crc_after(const struct log *l, uint32_t body, uint32_t piece)
 {
-	return crc32c_update(l->piece_crcs.before[piece], body_piece(l->bodies, body, piece),
-			     piece_length(body_at(l->bodies, body)->reference.bytes, piece));
+	return crc32c_update_long(l->piece_crcs.before[piece], body_piece(l->bodies, body, piece),
+				  piece_length(body_at(l->bodies, body)->reference.bytes, piece));
 }
 
 void integrity_check_piece(struct log *l, uint32_t body, uint32_t piece)

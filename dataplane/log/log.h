@@ -51,8 +51,9 @@ struct log {
 		struct op_ts name;		 /* of the body */
 		uint32_t before[PIECES_MAX + 1]; /* its CRC32C register before each fragment */
 	} piece_crcs;				 /* see integrity_check_piece */
-	uint64_t body_check_ns;	 /* when a read may next check a whole large value */
-	uint64_t body_bytes_max; /* log space taken by the largest allowed value */
+	uint64_t splices_paid_at; /* the bytes written at which their replay is paid (splicing.c) */
+	uint64_t body_check_ns;	  /* when a read may next check a whole large value */
+	uint64_t body_bytes_max;  /* log space taken by the largest allowed value */
 	struct {
 		uint64_t polled_ns, silent_ns; /* the time without a completion, as of polled_ns */
 		uint64_t scrubbed_ns;

@@ -58,6 +58,12 @@ bool log_body_has(const struct log *l, const struct entry *e);
 /* Recovery: records that this fragment is in the segment being replayed. */
 void log_body_place(struct log *l, uint32_t body, uint32_t piece);
 
+/* Recovery: places the result of a splice in the segment of its base. */
+void log_body_place_with(struct log *l, uint32_t body, uint32_t base);
+
+/* Recovery: frees the oldest body that nothing refers to. Returns false if there is none. */
+bool log_body_evict(struct log *l);
+
 /* Recovery: fixes the body's segment, so that its key can be accounted to the same one. */
 void log_body_settle(struct log *l, uint32_t body);
 

@@ -80,7 +80,7 @@ struct worker_stats {
 	uint64_t wal_remaining_bytes, wal_device_bytes;	  /* room for more keys and values; size */
 	uint64_t recovered_records, recovered_torn_bytes; /* by worker_recover */
 	uint32_t ops_open;
-	uint32_t keys_expired; /* it wraps */
+	uint32_t keys_expired;	    /* it wraps */
 	uint8_t leader[SHARDS_MAX]; /* engine raft: of its shards: node, RAFT_NODE_NONE: unknown */
 	uint32_t space;		    /* enum space */
 	uint16_t led;		    /* engine raft: of its shards, those that this node leads */
@@ -151,6 +151,7 @@ struct worker_extra {
 	uint64_t keys_lapsed_ns;     /* since when guard.outdated has been set (monotonic), or 0 */
 	struct spill_stats spill;
 	uint64_t undecided_keys; /* see dataplane/shards/census.h */
+	uint64_t splices;	 /* large values that were built from their predecessor */
 };
 
 _Static_assert(sizeof(struct worker_extra) <= STATS_EXTRA_BYTES, "slots have a fixed size");

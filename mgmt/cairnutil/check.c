@@ -199,7 +199,7 @@ static int survey(const char *data, struct stream_report *reports, uint32_t *ret
 static const char *const kind_names[] = { "update",	"note",	     "reset",	      "forget",
 					  "raft_entry", "raft_hard", "raft_snapshot", "raft_user",
 					  "segment",	"state",     "session",	      "stated",
-					  "body",	"clocks" };
+					  "body",	"clocks",    "splice" };
 
 _Static_assert(ARRAY_LEN(kind_names) == RECORD_KIND_COUNT, "a name for every kind");
 

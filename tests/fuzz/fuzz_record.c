@@ -152,7 +152,7 @@ static void make_good_log(void)
 
 static void check_lengths(const struct record *r)
 {
-	must(r->kind <= RECORD_BODY && r->key_bytes <= KEY_BYTES_MAX);
+	must(r->kind < RECORD_KIND_COUNT && r->key_bytes <= KEY_BYTES_MAX);
 	if (r->kind >= RECORD_RAFT_ENTRY) {
 		must(r->key_bytes == 0 && r->value_bytes <= RAFT_ENTRY_BYTES_MAX);
 		must(r->shard < SHARDS_MAX || r->shard == RECORD_SHARD_VIEW);

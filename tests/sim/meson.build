@@ -65,7 +65,7 @@ sim_rig_sources = files(
   'sim_scan.c',
   'sim_service.c',
   'sim_shrink.c',
-  'sim_space.c', 'sim_spill.c',
+  'sim_space.c', 'sim_spill.c', 'sim_splice.c',
   'sim_stores.c',
   'sim_survivor.c',
   'sim_trace.c',
@@ -104,7 +104,7 @@ test('sim', cairn_sim, args: ['--seeds', meson.is_cross_build() ? '20' : '200'],
   suite: 'sim', timeout: 900, is_parallel: false)
 
 # These switches are newer than the seeds that use these lists, and would change their plans.
-physical = ['--without', 'freeze,rollback,virtual']
+physical = ['--without', 'freeze,rollback,splices,virtual']
 pinned = ['--without', physical[1] + ',batches,hosted,narrow,stall,windows']
 
 if not meson.is_cross_build()

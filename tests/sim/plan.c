@@ -298,6 +298,7 @@ static const struct field fields[] = {
 	FIELD(value_bytes_max),
 	FIELD(large_ppm),
 	FIELD(large_bytes_max),
+	FIELD(splices),
 	FIELD(ballast),
 	FIELD(ballast_busy),
 	FIELD(ballast_again),

@@ -132,6 +132,7 @@ struct plan {
 	uint32_t value_bytes_max;
 	uint32_t large_ppm; /* updates that write a value too large for a message */
 	uint32_t large_bytes_max;
+	bool splices;	    /* see sim_splice.h */
 	uint32_t key_bytes; /* keys are made so long; 0: as short as may be */
 	/* Keys that fill the logs (sim_ballast.h); the first `busy` are written `again` so often.
 	 */

@@ -195,6 +195,13 @@ static void write_large_values(struct plan *p, struct rng *r)
 	lighten_load(p);
 }
 
+static void splice_large_values(struct plan *p, struct rng *r)
+{
+	if (p->large_ppm == 0)
+		write_large_values(p, r);
+	p->splices = true;
+}
+
 /* The rate of a state transfer is low enough for further faults to hit it. */
 static void set_ballast(struct plan *p, struct rng *r, uint32_t keys)
 {
@@ -702,6 +709,8 @@ const struct plan_switch plan_switches[] = {
 	  "clients that give up early" },
 	{ "scan", 20, SWITCH_LOAD, scan_keys, BY(scans), "scans" },
 	{ "large", 20, SWITCH_LOAD, write_large_values, BY(large), "values of up to 256 KiB" },
+	{ "splices", 12, SWITCH_LOAD | SWITCH_SERVICE, splice_large_values, BY(splices),
+	  "small changes to such values, which are sent and logged as splices" },
 	{ "ballast", 20, SWITCH_LOAD, add_ballast, BY(ballast_ops),
 	  "hundreds of keys that are overwritten and deleted" },
 	{ "full", 20, SWITCH_LOAD, fill_store, BY(full),

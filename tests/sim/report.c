@@ -49,6 +49,7 @@ static void print_counters(const struct sim_totals *t)
 	print_count("scans", t->scans);
 	print_count("scanned_keys", t->scanned);
 	print_count("large_values", t->large);
+	print_count("splices", t->splices);
 	print_count("merged_reads", t->merged);
 	print_count("ballast", t->ballast_ops);
 	print_count("spill_transfers", t->spill_transfers);

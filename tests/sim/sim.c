@@ -66,6 +66,7 @@ struct sim *sim_create(void)
 	s->flood = sim_flood_create();
 	s->acked = sim_acked_create();
 	s->images = sim_images_create();
+	s->splices = sim_splices_create();
 	for (uint32_t w = 0; w < SIM_QUEUES_MAX; w++)
 		s->spare_disk[w] = sim_disk_create(SIM_DEVICE_BYTES, 0, NULL);
 	s->scratch = aligned_alloc(BLOCK_BYTES, BLOCK_BYTES);
@@ -116,6 +117,7 @@ void sim_destroy(struct sim *s)
 	sim_images_destroy(s->images);
 	free(s->scratch);
 	free(s->large);
+	free(s->splices);
 	free(s);
 }
 
@@ -175,7 +177,8 @@ static void reset_counters(struct sim *s)
 	memset(s->renewed_ns, 0, sizeof(s->renewed_ns));
 	s->renewals = 0;
 	s->combined = s->wide_batches = s->planted = 0;
-	s->spill_transfers = s->spill_failures = 0;
+	s->spill_transfers = s->spill_failures = s->splices_applied = 0;
+	sim_splices_reset(s->splices);
 	s->ballast_ops = s->ballast_refused = s->edits_ops = 0;
 }
 
@@ -632,6 +635,7 @@ static void add_totals(const struct sim *s, struct sim_totals *t)
 	sim_flood_count(s, t);
 	t->unknown += s->ops_unknown;
 	t->large += s->ops_large;
+	t->splices += s->splices_applied;
 	t->merged += s->ops_merged;
 	t->full += s->ballast_refused;
 	t->combined += s->combined;

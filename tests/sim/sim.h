@@ -48,6 +48,7 @@
 #include "tests/sim/sim_rollback.h"
 #include "tests/sim/sim_service.h"
 #include "tests/sim/sim_space.h"
+#include "tests/sim/sim_splice.h"
 #include "tests/sim/sim_stores.h"
 #include "tests/sim/sim_totals.h"
 #include "tests/sim/sim_txn.h"
@@ -327,6 +328,8 @@ struct sim {
 	uint32_t edits_ops;
 	struct sim_ballast *ballast;
 	uint64_t spill_transfers, spill_failures;
+	struct sim_splices *splices;
+	uint64_t splices_applied;
 	uint32_t ballast_ops, ballast_refused;	    /* for want of room */
 	uint64_t undecided, combined, wide_batches; /* as in sim_totals */
 	struct check_op op[SIM_OPS_MAX];

@@ -8,18 +8,19 @@
 
 #define DRAWS 1000000u /* from here on each operation has a stream of chance of its own */
 
-uint32_t sim_large_draw(const struct sim *s)
+uint32_t sim_large_draw(const struct sim *s, uint32_t key)
 {
 	struct rng r = rng_make(s->seed, DRAWS + s->op_count);
 	uint32_t most, bytes;
 
-	if (!rng_chance(&r, s->plan.large_ppm))
+	if (!rng_chance(&r, s->plan.large_ppm) && !sim_splice_is_key(s, key))
 		return 0;
 	most = s->plan.large_bytes_max >> rng_below(&r, 4);
 	bytes = (uint32_t)rng_range(&r, VALUE_BYTES_MAX + 1, most);
 	if (bytes >= PIECE_BYTES && rng_chance(&r, 200000))
 		bytes -= bytes % PIECE_BYTES;
-	if (rng_chance(&r, 400000)) /* around the sizes that nodes store inline */
+	if (rng_chance(&r, 400000) &&
+	    !sim_splice_is_key(s, key)) /* around the sizes that nodes store inline */
 		bytes = (uint32_t)rng_range(&r, VALUE_BYTES_MAX + 1, PIECE_BYTES);
 	return bytes;
 }
@@ -55,7 +56,10 @@ void sim_large_submit(struct sim *s, uint32_t index, struct client_op *op)
 	if (op->type == WIRE_GET)
 		return;
 	op->body_bytes = more->value_bytes;
-	fill(s, index, room, more->value_bytes);
+	if (sim_splice_submit(s, index, op, room))
+		more->value_bytes = op->body_bytes;
+	else
+		fill(s, index, room, more->value_bytes);
 	more->crc = crc32c(room, more->value_bytes);
 	check_value(&s->op[index], room, more->value_bytes);
 }

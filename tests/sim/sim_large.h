@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * sim_large.h: values too large for a message (docs/design/large-values.md): some updates write
- * one, in some seeds. What it holds follows from the number of its operation alone, and no two
- * pieces of any are alike: so one that is lost, or in the wrong place, changes the value.
+ * one, in some seeds. What it holds follows from the number of its operation (or see sim_splice.h),
+ * and no two pieces of any are alike: so one that is lost, or in the wrong place, changes the
+ * value.
  */
 #ifndef CAIRN_TESTS_SIM_SIM_LARGE_H
 #define CAIRN_TESTS_SIM_SIM_LARGE_H
@@ -20,7 +21,7 @@ static inline bool sim_is_large(uint32_t value_bytes)
 }
 
 /* sim_large_draw: bytes of the value that the next operation writes; 0: a small one. */
-uint32_t sim_large_draw(const struct sim *s);
+uint32_t sim_large_draw(const struct sim *s, uint32_t key);
 
 /*
  * sim_large_submit: gives an update its value, and a GET room for one. sim_large_room: where that

@@ -311,7 +311,7 @@ static void submit_drawn(struct sim *s, uint32_t client, uint32_t slot)
 	if (e.more == CHECK_INCR)
 		e.arg = rng_range(r, 1, 9) - 3;
 	if (is_write(e.more) && e.n >= s->plan.counters)
-		e.arg = sim_large_draw(s);
+		e.arg = sim_large_draw(s, e.n);
 	if (rng_chance(r, s->plan.any_ppm))
 		e.length_ns |= OP_ANY;
 	if (rng_chance(r, s->plan.hasty_ppm))
@@ -577,6 +577,8 @@ static void on_completion(struct sim *s, const struct client_completion *done)
 	s->ops_open--;
 	sim_renew_client(s, more->client);
 	s->ops_large += done->status == STATUS_OK && sim_is_large(more->value_bytes);
+	if (done->status == STATUS_OK && is_write(o->kind))
+		sim_splice_written(s, (uint32_t)done->tag, done->ts);
 	if (done->status == STATUS_UNKNOWN || done->status == STATUS_EVICTED) {
 		s->ops_unknown++;
 		s->key[o->key].open_updates += o->kind != CHECK_GET;

@@ -796,6 +796,7 @@ void sim_node_poll(struct sim *s, uint8_t node, uint16_t worker)
 
 	s->events += sim_disk_advance(w->disk, s->now_ns);
 	sim_spill_advance(s, node, w);
+	sim_splice_count(s, w);
 	sim_quota_before_poll(s, node, worker);
 	sim_ballast_note_reports(s, node, worker);
 	if (!round_of(s, node, worker, &did)) {

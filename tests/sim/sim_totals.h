@@ -29,6 +29,7 @@ struct sim_totals {
 	uint64_t scans, scanned; /* scanned: keys in them that could not be missing */
 	uint64_t edits;		 /* operations on keys with deadlines */
 	uint64_t large;		 /* large values written and read */
+	uint64_t splices;	 /* large values that a node built from their predecessor */
 	uint64_t merged;	 /* reads that were answered as part of a merge */
 	uint64_t full;		 /* updates refused for want of room, in seeds with ballast */
 	uint64_t undecided;	 /* keys with too many updates of unknown outcome to be judged */

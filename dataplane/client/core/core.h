@@ -172,6 +172,7 @@ struct client_op {
 	 */
 	uint8_t *body;
 	uint32_t body_bytes;
+	uint16_t splice_bytes; /* an update's splice (splice.h), which follows its body, or 0 */
 	/*
 	 * For the coordinator (txn.h), which collects these completions itself. A locked key
 	 * results in BUSY immediately. In a GET, `expected` is { transaction ID, enum wire_read }.

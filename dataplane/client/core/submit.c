@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Validates a new operation, copies it into the core and starts it. */
 #include "dataplane/client/core/core_priv.h"
-#include "replication/core/crc.h"
+#include "replication/core/crc_long.h"
 
 /* Returns the length of the request's value. */
 static uint64_t value_bytes(const struct client_op *op)
@@ -67,7 +67,7 @@ static void value_copy(uint8_t *out, const struct client_op *op)
 		memcpy(out, op->compare, compare_bytes);
 	if (op->body_bytes) {
 		struct reference r = { .bytes = op->body_bytes,
-				       .crc = crc32c(op->body, op->body_bytes) };
+				       .crc = crc32c_long(op->body, op->body_bytes) };
 
 		reference_encode(out + compare_bytes, &r);
 	} else if (op->value_bytes) {
@@ -100,6 +100,7 @@ static void op_begin(struct op *op, const struct client_op *submitted)
 	op->flags = submitted->type == WIRE_SCAN ? submitted->flags : 0;
 	op->body = submitted->body;
 	op->body_bytes = submitted->body_bytes;
+	op->splice_bytes = submitted->splice_bytes;
 	op->txn = submitted->txn;
 	op->watch = submitted->watch;
 	op->owner = submitted->owner;

@@ -487,9 +487,9 @@ uint32_t client_begin(struct cairn *c, struct client_op *op, uint64_t tag, enum 
 	return slot;
 }
 
-/* submit: room: for the value that a GET reads; NULL: the result. */
+/* `room` receives the value of a GET, unless it is NULL. A value with a splice is not copied. */
 static enum cairn_status submit(struct cairn *c, const struct cairn_op *op, void *room,
-				size_t bytes)
+				size_t bytes, uint16_t splice_bytes)
 {
 	enum cairn_status status = submit_check(c, op);
 	bool large = is_large(op), any;
@@ -501,7 +501,7 @@ static enum cairn_status submit(struct cairn *c, const struct cairn_op *op, void
 		return CAIRN_BAD_REQUEST;
 	if (status != CAIRN_OK)
 		return status;
-	if (large) {
+	if (large && splice_bytes == 0) {
 		copy = malloc(op->value.bytes);
 		if (!copy)
 			return CAIRN_BUSY;
@@ -515,7 +515,8 @@ static enum cairn_status submit(struct cairn *c, const struct cairn_op *op, void
 	out->key_bytes = (uint32_t)op->key.bytes;
 	out->value = op->value.data;
 	out->value_bytes = large || !writes(op) ? 0 : (uint32_t)op->value.bytes;
-	out->body = large ? copy : room;
+	out->body = !large ? room : copy ? copy : (void *)(uintptr_t)op->value.data;
+	out->splice_bytes = large ? splice_bytes : 0;
 	out->body_bytes = (uint32_t)(large ? op->value.bytes : min_u64(bytes, BODY_BYTES_MAX));
 	out->compare = op->compare.data;
 	out->compare_bytes = (uint32_t)compared(op);
@@ -538,13 +539,19 @@ static enum cairn_status submit(struct cairn *c, const struct cairn_op *op, void
 
 enum cairn_status cairn_submit(struct cairn *c, const struct cairn_op *op)
 {
-	return submit(c, op, NULL, 0);
+	return submit(c, op, NULL, 0, 0);
 }
 
 enum cairn_status cairn_submit_read(struct cairn *c, const struct cairn_op *op, void *room,
 				    size_t bytes)
 {
-	return op->kind == CAIRN_GET && room ? submit(c, op, room, bytes) : CAIRN_BAD_REQUEST;
+	return op->kind == CAIRN_GET && room ? submit(c, op, room, bytes, 0) : CAIRN_BAD_REQUEST;
+}
+
+enum cairn_status direct_submit_spliced(struct cairn *c, const struct cairn_op *op,
+					uint16_t splice_bytes)
+{
+	return submit(c, op, NULL, 0, splice_bytes);
 }
 
 enum cairn_status direct_scan(struct cairn *c, const struct client_scan *s,
@@ -881,7 +888,7 @@ static enum cairn_status call(struct cairn *c, const struct cairn_op *op, void *
 			      struct cairn_result *result)
 {
 	uint32_t mine = c->slot_free;
-	enum cairn_status status = submit(c, op, room, bytes);
+	enum cairn_status status = submit(c, op, room, bytes, 0);
 
 	if (status != CAIRN_OK) {
 		memset(result, 0, offsetof(struct cairn_result, value));

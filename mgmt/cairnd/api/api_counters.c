@@ -39,6 +39,7 @@ static void count_extra(const struct counter_list *l)
 #define COUNT(name) l->tell(l->context, "worker", #name, totals.extra.name);
 	EXTRA_COUNTERS(COUNT)
 	COUNT(frames_saved)
+	COUNT(splices)
 	COUNT(offload_frames)
 	COUNT(offload_suspensions)
 #undef COUNT

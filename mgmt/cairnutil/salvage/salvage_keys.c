@@ -1,9 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* salvage_keys.c: holds each source's version of each key, and the locations of large values. */
+/* salvage_keys.c: holds each source's version of each key. */
 #include <stdlib.h>
 
 #include "mgmt/cairnutil/salvage/salvage_priv.h"
-#include "replication/core/transfer/pieces.h"
 #include "replication/core/txn/sequence.h"
 
 static struct salvage_version **link_of(struct salvage_key *key, const struct salvage_replica *r)
@@ -115,28 +114,6 @@ void salvage_keys_remove(const struct salvage_replica *r, const uint8_t *key, ui
 		salvage_version_unlink(link_of(found, r));
 }
 
-const struct salvage_fragment *salvage_keys_fragments(const struct salvage *s,
-						      const struct reference *value)
-{
-	uint8_t name[META_REFERENCE_BYTES];
-
-	reference_encode(name, value);
-	return salvage_table_find(&s->fragments, name, sizeof(name));
-}
-
-void salvage_keys_add_fragment(const struct salvage_source *source,
-			       const struct wal_scan_item *item)
-{
-	const struct reference value = record_reference(&item->record);
-	uint8_t name[META_REFERENCE_BYTES];
-	struct salvage_fragment *fragments;
-
-	reference_encode(name, &value);
-	fragments = salvage_table_get(&source->salvage->fragments, name, sizeof(name),
-				      pieces_of(value.bytes) * sizeof(*fragments));
-	fragments[item->record.base] = (struct salvage_fragment) { source, item->offset };
-}
-
 void salvage_keys_free(struct salvage *s)
 {
 	for (const struct salvage_row *row = s->keys.first; row; row = row->next) {
@@ -146,5 +123,5 @@ void salvage_keys_free(struct salvage *s)
 			salvage_version_unlink(key->versions ? &key->versions : &key->replaced);
 	}
 	salvage_table_free(&s->keys);
-	salvage_table_free(&s->fragments);
+	salvage_values_free(s);
 }

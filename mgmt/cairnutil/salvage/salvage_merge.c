@@ -203,16 +203,9 @@ static bool is_deleted_elsewhere(const struct salvage *s, const struct salvage_r
 
 static bool lacks_fragment(const struct salvage *s, const struct salvage_value *value)
 {
-	const struct salvage_fragment *fragments;
 	struct reference reference;
 
-	if (!salvage_value_is_large(value, &reference))
-		return false;
-	fragments = salvage_keys_fragments(s, &reference);
-	for (uint32_t i = 0; fragments && i < pieces_of(reference.bytes); i++)
-		if (!fragments[i].source)
-			return true;
-	return !fragments;
+	return salvage_value_is_large(value, &reference) && !salvage_values_recover(s, &reference);
 }
 
 static enum salvage_verdict judge(const struct salvage *s, const struct salvage_row *row,

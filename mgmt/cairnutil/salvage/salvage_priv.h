@@ -116,18 +116,13 @@ struct salvage_txn {
 	bool has_successor;	      /* Hermes: some source has a later record */
 };
 
-struct salvage_fragment {
-	const struct salvage_source *source; /* NULL if no source has it */
-	uint64_t offset;
-};
-
 struct salvage {
 	struct superblock own;
 	uint32_t sessions_max, session_window;
 	struct salvage_source *sources;
 	struct logged_view view;
 	struct salvage_table keys;	/* key -> struct salvage_key */
-	struct salvage_table fragments; /* large value -> array of struct salvage_fragment */
+	struct salvage_table values;	/* large value -> what the sources have of it */
 	struct salvage_table wanted;	/* checksum -> list of the gaps that it may repair */
 	struct salvage_table txns;	/* see salvage_txn_get */
 	struct salvage_table sequences; /* Hermes: the part tags of all records that were found */
@@ -157,17 +152,22 @@ struct salvage_version *salvage_keys_find(const struct salvage_replica *r, const
 struct salvage_version *salvage_keys_set(const struct salvage_replica *r,
 					 const struct record *update);
 void salvage_keys_remove(const struct salvage_replica *r, const uint8_t *key, uint16_t key_bytes);
-/* salvage_keys_fragments: where the fragments of a large value are, or NULL if none was found. */
-const struct salvage_fragment *salvage_keys_fragments(const struct salvage *s,
-						      const struct reference *value);
-void salvage_keys_add_fragment(const struct salvage_source *source,
-			       const struct wal_scan_item *item);
 void salvage_keys_free(struct salvage *s);
 
 bool salvage_value_is_large(const struct salvage_value *value, struct reference *ret_reference);
 /* salvage_version_copy: a copy that is in no list. salvage_version_unlink frees *link, if any. */
 struct salvage_version *salvage_version_copy(const struct salvage_version *v);
 void salvage_version_unlink(struct salvage_version **link);
+
+/* ---- salvage_values.c ------------------------------------------------------------------------ */
+
+/* Takes a fragment or a splice. */
+void salvage_values_add(const struct salvage_source *source, const struct wal_scan_item *item);
+
+/* Return false if part of the large value is lost. salvage_values_read also copies it to `out`. */
+bool salvage_values_recover(const struct salvage *s, const struct reference *r);
+bool salvage_values_read(const struct salvage *s, const struct reference *r, uint8_t *out);
+void salvage_values_free(struct salvage *s);
 
 /* ---- salvage_txn.c --------------------------------------------------------------------------- */
 

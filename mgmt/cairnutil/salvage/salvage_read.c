@@ -234,8 +234,9 @@ static void visit_replay(void *context, const struct wal_scan_item *item)
 	source->compacted = item->compacted;
 	if (item->kind == WAL_SCAN_GAP)
 		replay_gap(source, item);
-	else if (record->kind == RECORD_BODY && record->value_bytes != 0)
-		salvage_keys_add_fragment(source, item);
+	else if (record->kind == RECORD_SPLICE ||
+		 (record->kind == RECORD_BODY && record->value_bytes != 0))
+		salvage_values_add(source, item);
 	else if (record->kind == RECORD_CLOCKS && salvage_has_shard(source, record->shard))
 		source->replica[record->shard].clocks_offset = item->offset;
 	else

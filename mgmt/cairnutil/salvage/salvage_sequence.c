@@ -63,27 +63,10 @@ void salvage_sequence_check(const struct salvage_replica *r, const struct record
 
 /* ---- records without their parts ------------------------------------------------------------- */
 
-static bool read_fragment(const struct salvage_fragment *fragment, uint8_t *out, uint32_t bytes)
-{
-	uint8_t data[RECORD_BYTES_MAX];
-	struct record record;
-	uint32_t at = 0;
-
-	if (!fragment->source)
-		return false;
-	(void)wal_scan_read(&fragment->source->scan, data, sizeof(data), fragment->offset);
-	if (record_decode(data, sizeof(data), &at, &record) != RECORD_OK ||
-	    record.value_bytes != bytes)
-		return false;
-	memcpy(out, record.value, bytes);
-	return true;
-}
-
 /* Returns the length of the record, or 0 if some of it is lost. */
 static uint32_t read_record(const struct salvage *s, const struct salvage_value *value,
 			    uint8_t *out)
 {
-	const struct salvage_fragment *fragments;
 	struct reference r;
 
 	if (!(value->flags & ENTRY_META)) {
@@ -92,12 +75,7 @@ static uint32_t read_record(const struct salvage *s, const struct salvage_value 
 	}
 	if (!reference_decode(value->data, &r) || r.bytes > SEQUENCE_BYTES_MAX)
 		return 0;
-	fragments = salvage_keys_fragments(s, &r);
-	for (uint32_t i = 0; fragments && i < pieces_of(r.bytes); i++)
-		if (!read_fragment(&fragments[i], out + (size_t)i * PIECE_BYTES,
-				   piece_length(r.bytes, i)))
-			return 0;
-	return fragments ? r.bytes : 0;
+	return salvage_values_read(s, &r, out) ? r.bytes : 0;
 }
 
 /* Prefers a log of the node that supplied the record. Returns NULL if no log has the shard. */

@@ -63,6 +63,21 @@ static void copy_record(struct writer *w, const struct salvage_source *source, u
 		w->error = -EIO;
 }
 
+static void write_large_value(struct writer *w, uint16_t shard, const struct reference *r)
+{
+	static uint8_t value[BODY_BYTES_MAX];
+	struct record record;
+
+	if (!salvage_values_read(w->salvage, r, value)) {
+		w->error = -EIO;
+		return;
+	}
+	for (uint32_t i = 0; i < pieces_of(r->bytes); i++) {
+		record_of_piece(&record, shard, r, i, value + (size_t)i * PIECE_BYTES);
+		append(w, &record);
+	}
+}
+
 static void write_key(struct writer *w, const struct salvage_row *row)
 {
 	const struct salvage *s = w->salvage;
@@ -80,12 +95,8 @@ static void write_key(struct writer *w, const struct salvage_row *row)
 				 .moved = true };
 	struct reference large;
 
-	if ((record.flags & ENTRY_META) && reference_decode(record.value, &large)) {
-		const struct salvage_fragment *fragments = salvage_keys_fragments(s, &large);
-
-		for (uint32_t i = 0; i < pieces_of(large.bytes); i++)
-			copy_record(w, fragments[i].source, fragments[i].offset);
-	}
+	if ((record.flags & ENTRY_META) && reference_decode(record.value, &large))
+		write_large_value(w, record.shard, &large);
 	if (s->own.engine == ENGINE_HERMES && key->verdict == SALVAGE_IN_DOUBT)
 		record.ts.version = s->version_max[record.shard] + VERSION_JUMP;
 	append(w, &record);

@@ -13,6 +13,7 @@
 #include "replication/core/crc.h"
 #include "replication/core/edit.h"
 #include "replication/core/hidden.h"
+#include "replication/core/transfer/splice.h"
 #include "replication/core/txn/lock.h"
 #include "replication/core/wire/squeeze.h"
 
@@ -290,6 +291,13 @@ static bool allows_inverse_scan(uint16_t principal)
 	return access_allows(&keys, keyring_find(&keys, principal), &m);
 }
 
+static bool allows_piece(uint16_t principal, uint64_t id)
+{
+	struct wire_message m = { WIRE_PIECE, .id = id, .key = (const uint8_t *)"" };
+
+	return access_allows(&keys, keyring_find(&keys, principal), &m);
+}
+
 static bool allows(uint16_t principal, enum wire_type type, const char *key, struct edit edit)
 {
 	uint8_t value[EDIT_HEAD_BYTES];
@@ -339,6 +347,8 @@ static void permissions(void **state)
 	}
 	assert_false(allows(7, WIRE_SCAN, "", none));
 	assert_true(!allows_inverse_scan(7) && allows_inverse_scan(8));
+	assert_true(allows_piece(7, 0) && !allows_piece(7, SPLICE_PIECE_ID));
+	assert_true(allows_piece(8, SPLICE_PIECE_ID));
 	assert_true(allows_multi_get("\3\0r/x\3\0r/y"));
 	assert_false(allows_multi_get("\3\0r/x\3\0w/y") || allows_multi_get("\3\0w/x\3\0r/y"));
 	assert_false(allows(8, WIRE_EXPIRE, "key", none));

@@ -8,7 +8,7 @@
 #include <cmocka.h>
 
 #include "replication/core/crc.h"
-#include "storage/crc_long.h"
+#include "replication/core/crc_long.h"
 
 static uint32_t crc_bitwise(const uint8_t *p, size_t bytes)
 {

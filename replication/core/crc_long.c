@@ -3,13 +3,14 @@
  * The CRC instruction has a latency of three cycles, but one can start in every cycle. Each block
  * is therefore divided into three lanes, whose checksums are computed together and then combined.
  */
-#include "storage/crc_long.h"
+#include "replication/core/crc_long.h"
 
 #include "replication/core/crc.h"
 
 #define LANE_BYTES (CRC_LONG_BYTES / 3)
 
-/* x^(8 n - 33) modulo the polynomial, for the n bytes of one lane and of two. */
+/* x^(8 n - 33) modulo the polynomial, for the n bytes of a word, of one lane and of two. */
+#define PAST_ONE_WORD  0x00000001u
 #define PAST_ONE_LANE  0x878a92a7u
 #define PAST_TWO_LANES 0xbac2fd7bu
 
@@ -65,4 +66,19 @@ uint32_t crc32c_skip(uint32_t crc, uint32_t factor)
 		product |= sum & bits << i;
 	}
 	return (uint32_t)crc32c_word(0, product);
+}
+
+/* Skipping as many bytes as a factor stands for turns it into the factor for twice as many. */
+uint32_t crc32c_zeros(uint32_t crc, uint32_t bytes)
+{
+	uint32_t factor = PAST_ONE_WORD;
+
+	for (uint32_t i = 0; i < bytes % 8; i++)
+		crc = crc32c_u8(crc, 0);
+	for (uint32_t words = bytes / 8; words != 0; words /= 2) {
+		if (words % 2 != 0)
+			crc = crc32c_skip(crc, factor);
+		factor = crc32c_skip(factor, factor);
+	}
+	return crc;
 }
