@@ -382,6 +382,7 @@ unit_tests = [
   {'name': 'redis_runs', 'deps': redis_rig_dep},
   {'name': 'redis_budget', 'deps': redis_rig_dep},
   {'name': 'hash_item', 'deps': redis_rig_dep},
+  {'name': 'redis_splices', 'deps': redis_rig_dep},
   {'name': 'redis_paused', 'deps': redis_rig_dep},
   {'name': 'redis_roster', 'deps': redis_rig_dep},
   {'name': 'redis_faults', 'deps': redis_rig_dep},

@@ -56,7 +56,7 @@ def data(lab, old, new):
             if db > 3:
                 old("expire", key, db * 86400)
     old("set", "largest", bytes(MIB))
-    old("hset", "widest", *(b"%04d" % (i // 2) for i in range(2 * 8192)))
+    old("hset", "widest", *(b"%06d" % (i // 2) for i in range(2 * 52428)))
     total = len(keys) * len(values) + 2
     changes = old.info()["rdb_changes_since_last_save"]
     lab.imports(old.url, "--dry-run", importable=total)
@@ -74,8 +74,8 @@ def data(lab, old, new):
 
 def skipped(lab, old, new):
     old.many([("set", "fits", 1), ("setrange", "huge", 100 * MIB, "x"), ("set", "k" * 65537, 1),
-              ("set", "header", HEADER + bytes(MIB - 16)), ("hset", "long", "f", bytes(65536)),
-              ("hset", "wide", *range(2 * 8193)), ("hset", "giant", "f", bytes(80 * MIB))])
+              ("set", "header", HEADER + bytes(MIB - 16)), ("hset", "long", "f", bytes(MIB - 24)),
+              ("hset", "wide", *range(2 * 60000)), ("hset", "giant", "f", bytes(80 * MIB))])
     lab.imports(old.url, "--skip-large", copied=1, too_large=6)
     old("acl", "setuser", "default", "-memory")
     child = lab.spawn("kv", "import", old.url, "--dry-run", "--skip-large",

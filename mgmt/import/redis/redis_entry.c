@@ -41,18 +41,11 @@ struct text redis_entry_encode(const struct redis_entry *e, struct buffer *buf)
 
 void redis_entry_check_size(struct redis_entry *e)
 {
-	struct text rest = buffer_text(&e->value), field;
 	struct buffer buf = { 0 };
-	size_t stored = redis_entry_encode(e, &buf).bytes, bytes = 0, count = 0;
+	size_t stored = redis_entry_encode(e, &buf).bytes;
 
 	buffer_free(&buf);
-	for (; e->type == ITEM_HASH && buffer_take_field(&rest, &field); count++)
-		bytes += field.bytes;
-	if (bytes > HASHES_BYTES_MAX || count / 2 > HASHES_FIELDS_MAX)
-		redis_entry_mark(e, REDIS_TOO_LARGE,
-				 "the hash has %zu bytes in %zu fields (at most %u in %u)", bytes,
-				 count / 2, HASHES_BYTES_MAX, HASHES_FIELDS_MAX);
-	else if (stored > ITEM_BYTES_MAX)
+	if (stored > ITEM_BYTES_MAX)
 		redis_entry_mark(e, REDIS_TOO_LARGE,
 				 "the value needs %zu bytes with its header (at most %u)", stored,
 				 ITEM_BYTES_MAX);

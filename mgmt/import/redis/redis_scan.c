@@ -9,7 +9,8 @@
 
 #define PAGE_KEYS	  1000u
 #define BATCH_BYTES	  (4u << 20)
-#define VALUE_REPLY_BYTES (2u << 20)   /* exceeds the reply for any storable value */
+#define PROBED_BYTES_MAX  (HASHES_BYTES_MAX / 4 * 5)
+#define VALUE_REPLY_BYTES (4u << 20)   /* exceeds the reply for any storable value */
 #define PROBE_BYTES	  (256u << 10) /* larger hashes are first measured with HSCAN */
 #define CURSOR_BYTES	  64u
 #define TTL_LATENCY_MS	  500
@@ -261,8 +262,8 @@ static void probe_hash(struct redis_link *l, struct redis_entry *e)
 		}
 		for (size_t i = 0; i < page->elements; i++)
 			bytes += page->element[i]->len;
-	} while (bytes <= PROBE_BYTES && strcmp(cursor, "0") != 0);
-	if (bytes > PROBE_BYTES)
+	} while (bytes <= PROBED_BYTES_MAX && strcmp(cursor, "0") != 0);
+	if (bytes > PROBED_BYTES_MAX)
 		redis_entry_mark(e, REDIS_TOO_LARGE, "the hash has more than %u bytes",
 				 HASHES_BYTES_MAX);
 }

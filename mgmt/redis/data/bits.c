@@ -60,7 +60,7 @@ void bits_set(struct call *c)
 		return;
 	reply_integer(c->reply, bit_at(value, bit));
 	if (bit_at(value, bit) != on || (size_t)bit / 8 >= value.bytes)
-		bit_put(item_edit(call_item(c, 0), (size_t)bit / 8 + 1), bit, on);
+		bit_put(item_edit(call_item(c, 0), (size_t)bit / 8, (size_t)bit / 8 + 1), bit, on);
 }
 
 /* ---- ranges ---- */
@@ -283,7 +283,7 @@ static void field_run(struct call *c, const struct field *f)
 		now = now < least ? least : now > most ? most : now;
 	now = fails ? old : wrapped(f, now);
 	if (now != old || bytes > item_value(i).bytes) {
-		uint8_t *data = item_edit(i, bytes);
+		uint8_t *data = item_edit(i, (size_t)f->offset / 8, bytes);
 
 		for (int64_t bit = 0; bit < f->width; bit++)
 			bit_put(data, f->offset + bit, now >> (f->width - 1 - bit) & 1);

@@ -73,6 +73,7 @@ void item_set(struct item *i, enum item_type type, struct text value, struct ite
 {
 	item_drop_index(i);
 	i->changes++;
+	i->splices = NULL;
 	i->exists = i->new_value = true;
 	i->type = type;
 	i->value = value;
@@ -90,6 +91,7 @@ void item_copy(struct item *i, enum item_type type, struct text value, struct it
 uint8_t *item_splice(struct item *i, enum item_type type, size_t at, size_t removed, size_t added)
 {
 	const struct text old = item_value(i);
+	struct splice_changes *splices = i->splices;
 
 	if (old.data != i->own.data) {
 		i->own.bytes = 0;
@@ -102,14 +104,20 @@ uint8_t *item_splice(struct item *i, enum item_type type, size_t at, size_t remo
 		memmove(place + added, place + removed, old.bytes - at - removed);
 	i->own.bytes = old.bytes + added - removed;
 	item_set(i, type, (struct text) { i->own.data, i->own.bytes }, ITEM_KEEP);
+	i->splices = splices;
+	if (splices)
+		splice_changes_add(splices,
+				   (struct splice_change) { (uint32_t)at, (uint32_t)removed,
+							    (uint32_t)added });
 	return place;
 }
 
-uint8_t *item_edit(struct item *i, size_t bytes)
+uint8_t *item_edit(struct item *i, size_t at, size_t end)
 {
-	const size_t end = item_value(i).bytes, added = bytes > end ? bytes - end : 0;
+	const size_t bytes = item_value(i).bytes, from = min_u64(at, bytes);
+	const size_t kept = min_u64(end, bytes) - from;
 
-	memset(item_splice(i, ITEM_STRING, end, 0, added), 0, added);
+	memset(item_splice(i, ITEM_STRING, from, kept, end - from) + kept, 0, end - from - kept);
 	return i->own.data;
 }
 
@@ -127,6 +135,7 @@ void item_delete(struct item *i)
 {
 	item_drop_index(i);
 	i->changes++;
+	i->splices = NULL;
 	i->exists = false;
 	i->deadline = ITEM_CLEAR;
 }
@@ -175,6 +184,7 @@ void item_restore(struct item *i, const struct item *saved)
 	*i = *saved;
 	i->relied = relied;
 	i->work = work;
+	i->splices = NULL;
 }
 
 void item_keep(struct item *i, struct item *saved)

@@ -13,6 +13,7 @@
 
 #include "dataplane/client/include/cairn.h"
 #include "mgmt/redis/resp/buffer.h"
+#include "replication/core/transfer/splice.h"
 
 #define ITEM_BYTES_MAX CAIRN_LARGE_BYTES_MAX
 
@@ -36,8 +37,9 @@ struct item {
 	enum item_knowledge known, relied;
 	bool existed;
 	struct cairn_version version;
-	int64_t left_ms; /* remaining TTL, or the mark of a lease; 0 if there is neither */
-	struct text key; /* data is NULL until known; a long key is stored in the value */
+	int64_t left_ms;     /* remaining TTL, or the mark of a lease; 0 if there is neither */
+	struct text key;     /* data is NULL until known; a long key is stored in the value */
+	uint32_t head_bytes; /* that precede the stored value (store/layout.h) */
 
 	/* The current state. */
 	uint32_t changes;
@@ -47,6 +49,7 @@ struct item {
 	struct text value; /* points into `own`, or to memory that outlives the item */
 	struct item_expiry deadline;
 	struct buffer own;
+	struct splice_changes *splices; /* receives changes in place; NULL after any other */
 
 	/* If the value is a hash, it may have an index (hash_item.h). */
 	const struct field_index *fields; /* one that outlives the item */
@@ -96,8 +99,11 @@ bool item_has_version(struct item *i, struct cairn_version version);
 void item_set(struct item *i, enum item_type type, struct text value, struct item_expiry d);
 void item_copy(struct item *i, enum item_type type, struct text value, struct item_expiry d);
 
-/* Return the string for modification in place, padded with zeros to at least `bytes`. */
-uint8_t *item_edit(struct item *i, size_t bytes);
+/*
+ * Return the string, in which the caller may change the bytes from `at` to before `end`. It is
+ * padded with zeros to that end.
+ */
+uint8_t *item_edit(struct item *i, size_t at, size_t end);
 
 /* Replace `removed` bytes of the value at `at` with `added` undefined ones, and return those. */
 uint8_t *item_splice(struct item *i, enum item_type type, size_t at, size_t removed, size_t added);

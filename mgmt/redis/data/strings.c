@@ -254,7 +254,7 @@ static void splice(struct call *c, uint64_t offset, struct text part)
 
 	if (!call_fits(c, offset + part.bytes))
 		return;
-	memcpy(item_edit(i, offset + part.bytes) + offset, part.data, part.bytes);
+	memcpy(item_edit(i, offset, offset + part.bytes) + offset, part.data, part.bytes);
 	reply_integer(c->reply, (int64_t)i->value.bytes);
 }
 

@@ -82,7 +82,7 @@ static void shrink(struct value_cache *c, uint64_t bytes)
 
 void value_cache_trim(struct value_cache *c)
 {
-	shrink(c, c->bytes_max);
+	shrink(c, c->bytes_max - c->other_bytes);
 }
 
 void value_cache_clear(struct value_cache *c)

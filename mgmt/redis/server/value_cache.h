@@ -32,6 +32,7 @@ struct value_cache {
 	struct table table;
 	struct list by_use; /* the least recently used first */
 	uint64_t bytes, bytes_max;
+	uint64_t other_bytes; /* the part of bytes_max that backend_share_cache() has given away */
 	uint32_t missed[VALUE_CACHE_MISSES]; /* fingerprints of values that were offered once */
 };
 

@@ -122,6 +122,7 @@ void layout_decode(struct item *i, struct text stored)
 {
 	i->type = ITEM_STRING;
 	i->value = stored;
+	i->head_bytes = 0;
 	if (stored.bytes < HEAD_BYTES || !text_begins(stored, text_of(VALUE_MARK)))
 		return;
 	size_t key_bytes = load_u32(stored.data + 8), value_bytes = load_u32(stored.data + 12);
@@ -132,6 +133,7 @@ void layout_decode(struct item *i, struct text stored)
 		return;
 	i->type = (enum item_type)type;
 	i->value = (struct text) { stored.data + HEAD_BYTES + key_bytes, value_bytes };
+	i->head_bytes = (uint32_t)(HEAD_BYTES + key_bytes);
 	if (key_bytes > 0)
 		i->key = (struct text) { stored.data + HEAD_BYTES, key_bytes };
 }

@@ -22,6 +22,7 @@
 #include "mgmt/redis/store/alarm.h"
 #include "mgmt/redis/store/backend.h"
 #include "mgmt/redis/store/budget.h"
+#include "mgmt/redis/store/edited.h"
 #include "mgmt/redis/store/layout.h"
 #include "mgmt/redis/store/margin.h"
 #include "mgmt/redis/store/outcome.h"
@@ -81,6 +82,7 @@ struct queues {
 	uint64_t served_ns;    /* when a node last executed an operation */
 	struct pool pool;      /* also used by the gateway's connections */
 	struct margin margin;
+	struct edited_values edited;
 	struct queue_contended {
 		uint64_t hash, until_ns;
 		size_t buf_bytes;	    /* of the queue that found the conflicts */

@@ -48,7 +48,7 @@ class Scale:
 
 NONE = Scale("", 1, 1)
 BYTES = Scale("B", 1, MIB)
-FIELDS = Scale("field", 1, 8192)
+FIELDS = Scale("field", 1, 26 ** 3)  # all names of three letters, which take half of the limit
 KEYS = Scale("key", 1, 100_000)
 
 

@@ -27,8 +27,6 @@ from breadthlib.cases import Row
 
 KEY, SAME, OWN, FIELD, DIGIT = "\1" * 8, "\2" * 8, "\3" * 8, "\4" * 3, "\5"
 BLANKS = {"k": "k:" + KEY, "K": "k:" + SAME, "c": "k:" + OWN, "f": FIELD, "n": DIGIT}
-HASH_BYTES = 60_000  # leaves room below the limit of 64 KiB for numbers to gain a digit
-FIELD_BYTES = 5  # the name and two lengths
 
 
 @dataclass(frozen=True)
@@ -56,7 +54,7 @@ def random_text(size: int) -> str:
 
 def value(row: Row) -> str:
     if row.case.scale.unit == "field":
-        return "1".ljust(min(18, HASH_BYTES // row.size - FIELD_BYTES), "0")
+        return "1".ljust(18, "0")
     return random_text(row.size if row.case.scale.unit == "B" else 8)
 
 

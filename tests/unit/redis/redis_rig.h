@@ -72,7 +72,7 @@ struct rig {
 	uint32_t life;	       /* of the node that answers scans */
 
 	struct {
-		uint32_t reads, large_reads, updates, commits, runs;
+		uint32_t reads, large_reads, updates, commits, runs, splices, spliced_bytes;
 	} count;
 };
 

@@ -99,7 +99,7 @@ static void test_keys_and_values_of_all_shapes(void **state)
 	talk(&a, "strlen @500;ttl @500;strlen @501", ":840;:9;:848");
 	talk(&a, "set m \xff\xfeRedish12345678", "+OK");
 	talk(&b, "select 0;type m;strlen m", "+OK;+string;:16");
-	talk(&a, "hset h f @65535;hset h g x;ping;incr h;hlen h",
+	talk(&a, "hset h f @1048551;hset h g x;ping;incr h;hlen h",
 	     ":1;-ERR hash exceeds;+PONG;-WRONGTYPE;:1");
 }
 
