@@ -148,8 +148,23 @@ class Hosted:
         expect(queue == [b"first", b"second"], f"the queue is {queue}")
 
 
+class Splices:
+    since = "0.8.0"
+
+    def write(lab):
+        lab.out("redis", "set", "spliced", LARGE)
+        lab.out("redis", "setrange", "spliced", 5000, "changed")
+        lab.out("redis", "append", "spliced", LONG * 2)
+        expect(lab.counted("worker.splices") == [2, 2, 2], "each node has logged two splices")
+
+    def check(lab):
+        wanted = LARGE[:5000] + "changed" + LARGE[5007:] + LONG * 2
+        for node in NODES:
+            lab.expect_out(wanted, "kv", "get", "spliced", "--node", node)
+
+
 def contents(release):
-    kinds = Keys, LargeValues, Expiry, Gateway, Transactions, LeasesAndLogs, Hosted
+    kinds = Keys, LargeValues, Expiry, Gateway, Transactions, LeasesAndLogs, Hosted, Splices
     return [kind for kind in kinds if kind.since <= release]
 
 
