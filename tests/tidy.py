@@ -94,7 +94,7 @@ OPEN = {"core", "membership"}
 # They read and write the records of raft shards without a replica.
 MAY_ENTER = {f"mgmt/cairnutil/salvage/{name}.c"
              for name in ("salvage_raft", "survivor_read", "survivor_write")}
-MAY_ENTER.add("mgmt/cairnutil/salvage/survivor.h")
+MAY_ENTER |= {"mgmt/cairnutil/salvage/survivor.h", "mgmt/cairnutil/load.c"}
 CORE_HEADERS = {"stdint.h", "stdbool.h", "stddef.h", "string.h"}
 SOURCES_OF = {"rte_": [f"dataplane/port/netdev_{part}.c"
                        for part in ("bond", "dpdk", "flow", "pool", "probe", "queue", "setup",

@@ -55,6 +55,7 @@ static const struct ctl_option options_lab_up[] = {
 	{"gateway-port", "PORT", "UDP port of node 0 on 127.0.0.1 (default: any free port)", 0},
 	{"port-base", "PORT", "UDP port of shard 0 on the nodes (default 7400)", 0},
 	{"for-backup", "FILE", "prepare the cluster for restoring this backup", 0},
+	{"from-backup", "SOURCE", "restore this file, directory or rclone REMOTE:PATH", 0},
 	OPTION_UNTIL,
 	{0},
 };

@@ -35,6 +35,8 @@ struct cairnutil_options {
 	bool json, join, witness, unsafe, outdated, yes, no_copy, restore, salvage;
 	uint64_t cluster, node, shards, streams, wal_bytes, versions_above;
 	bool has_cluster, has_node, has_shards, has_streams, has_wal_bytes, has_versions_above;
+	uint64_t load_as_of_ms; /* format */
+	bool has_load_as_of;
 	const char *folder[NODES_MAX + 1]; /* inspect: each --data; the last one is data, too */
 	const char *file[NODES_MAX + 1];   /* inspect, recover: reports on nodes */
 	uint32_t folder_count, file_count;

@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* cairnutil format: creates a node's logs. */
 #include "mgmt/cairnutil/cairnutil.h"
+#include "mgmt/cairnutil/load.h"
 #include "mgmt/common/streams.h"
 #include "mgmt/credentials/key_file.h"
 
 #include <errno.h>
 #include <inttypes.h>
-#include <limits.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/random.h>
@@ -27,6 +27,8 @@
  * busy clients, plus headroom. It counts as live data.
  */
 #define CLIENTS_BYTES (1536ull << 10)
+
+#define TEMPORARY_PATH_BYTES (STREAMS_PATH_BYTES + sizeof(".tmp"))
 
 static int check_devices(const struct cairnutil_options *o)
 {
@@ -54,6 +56,8 @@ static int check_devices(const struct cairnutil_options *o)
 
 static int check_format(const struct cairnutil_options *o)
 {
+	const bool is_data_founder_for_backup =
+		o->settings && o->versions_above != 0 && !o->witness;
 	struct problem p;
 
 	if (o->settings && !o->join && config_may_bootstrap(o->settings, &p) < 0)
@@ -67,6 +71,11 @@ static int check_format(const struct cairnutil_options *o)
 				      "specify only one of them",
 				      "--join and --versions-above cannot be combined: a joining "
 				      "node uses its cluster's versions");
+	if (o->has_load_as_of && !is_data_founder_for_backup)
+		return cairnutil_fail(CAIRNUTIL_USAGE, ERROR_UTIL_OPTIONS_CONFLICT,
+				      "use cairnctl cluster create --from-backup",
+				      "--load-as-of needs --config and --versions-above, and does "
+				      "not apply to a witness");
 	if (o->streams > o->shards)
 		return cairnutil_fail(CAIRNUTIL_USAGE, ERROR_UTIL_OPTIONS_CONFLICT,
 				      "lower --streams ([cpu] workers), or raise --shards "
@@ -130,19 +139,36 @@ static int create_backing(const struct cairnutil_options *o, const char *path, u
 	return symlink(o->device[stream], path) < 0 ? -errno : 0;
 }
 
-/* Undo format_stream(). */
-static void remove_stream(const struct cairnutil_options *o, const char *path, uint16_t stream)
+/*
+ * A log has this name until it is complete and durable, so that a crash leaves nothing that looks
+ * like a log. The next run removes the temporary file.
+ */
+static void temporary_path(const struct cairnutil_options *o, uint16_t stream,
+			   char path[TEMPORARY_PATH_BYTES])
 {
-	unlink(path);
+	char log[STREAMS_PATH_BYTES];
+
+	streams_path(o->data, stream, log);
+	snprintf(path, TEMPORARY_PATH_BYTES, "%s.tmp", log);
+}
+
+/* Removes a log that this command has created, under either name. */
+static void remove_stream(const struct cairnutil_options *o, uint16_t stream)
+{
+	char path[TEMPORARY_PATH_BYTES];
+
+	temporary_path(o, stream, path);
+	if (unlink(path) < 0) {
+		streams_path(o->data, stream, path);
+		unlink(path);
+	}
 	if (o->device_count != 0)
 		cairnutil_blank_device(o->device[stream]);
 }
 
-/*
- * Format under a temporary name and rename once the log is durable, so that a crash leaves nothing
- * that looks like a log. The next run removes the temporary file.
- */
-static int format_stream(const struct cairnutil_options *o, const char *path, uint16_t stream)
+/* Formats a log under its temporary name. Sets *ret_dev as soon as the log is open. */
+static int format_stream(const struct cairnutil_options *o, const char *path, uint16_t stream,
+			 struct blockdev **ret_dev)
 {
 	static _Alignas(BLOCK_BYTES) uint8_t scratch[BLOCK_BYTES];
 	struct superblock sb = {
@@ -159,12 +185,11 @@ static int format_stream(const struct cairnutil_options *o, const char *path, ui
 		.features = o->versions_above != 0 ? FEATURE_VERSIONS : 0,
 		.versions_above = o->versions_above,
 	};
-	char next[PATH_MAX];
+	char next[TEMPORARY_PATH_BYTES];
 	struct blockdev *dev;
 	int rc;
 
-	if (snprintf(next, sizeof(next), "%s.tmp", path) >= (int)sizeof(next))
-		return -ENAMETOOLONG;
+	temporary_path(o, stream, next);
 	if (unlink(next) < 0 && errno != ENOENT)
 		return -errno;
 
@@ -179,19 +204,14 @@ static int format_stream(const struct cairnutil_options *o, const char *path, ui
 		unlink(next);
 		return rc;
 	}
+	*ret_dev = dev;
 	if (o->device_count != 0)
 		sb.device_bytes = min_u64(blockdev_bytes(dev), DEVICE_BYTES_MAX);
 	if (stream == 0)
 		warn_medium(path, blockdev_file_medium(dev));
 	if (stream == 0)
 		warn_clients(&sb);
-	rc = superblock_format(dev, scratch, &sb);
-	blockdev_file_close(dev);
-	if (rc == 0)
-		rc = blockdev_file_rename(next, path);
-	if (rc < 0)
-		remove_stream(o, next, stream);
-	return rc;
+	return superblock_format(dev, scratch, &sb);
 }
 
 static int fail_format(const char *path, int rc)
@@ -208,6 +228,59 @@ static int fail_format(const char *path, int rc)
 			      rc == -EEXIST ? ERROR_ALREADY_FORMATTED : ERROR_UTIL_CREATE_FAILED,
 			      "no log was created; check the directory and its file system",
 			      "%s: %s", path, strerror(-rc));
+}
+
+static int load_backup(const struct cairnutil_options *o, struct load *l)
+{
+	struct backup_reader reader = { 0 };
+	struct load_result result = { .read_error = backup_open(&reader, STDIN_FILENO) };
+	char reason[BACKUP_REASON_BYTES];
+
+	l->cluster = o->cluster;
+	l->versions_above = o->versions_above;
+	l->as_of_ms = o->load_as_of_ms;
+	l->shard_count = (uint16_t)o->shards;
+	l->nodes = (uint8_t)o->settings->nodes;
+	l->witnesses = (uint8_t)o->settings->witnesses;
+	l->is_raft = strcmp(o->engine, "raft") == 0;
+	if (result.read_error == 0)
+		result = load_logs(l, &reader);
+	backup_reason(&reader, result.read_error, reason);
+	backup_reader_free(&reader);
+	if (result.read_error != 0)
+		return cairnutil_fail(CAIRNUTIL_FAILED, ERROR_BACKUP_INVALID,
+				      "run the command with --from-backup again",
+				      "standard input: %s; no log was created", reason);
+	return result.write_error != 0 ? fail_format(o->data, result.write_error) : 0;
+}
+
+/* Creates all logs, or none. Returns an exit code. */
+static int create_logs(const struct cairnutil_options *o)
+{
+	char path[STREAMS_PATH_BYTES], next[TEMPORARY_PATH_BYTES];
+	struct load l = { 0 };
+	int rc = 0, error;
+
+	for (uint16_t i = 0; rc == 0 && i < o->streams; i++) {
+		streams_path(o->data, i, path);
+		error = format_stream(o, path, i, &l.log[i]);
+		if (l.log[i])
+			l.log_count++;
+		rc = error ? fail_format(path, error) : 0;
+	}
+	if (rc == 0 && o->has_load_as_of)
+		rc = load_backup(o, &l);
+	for (uint16_t i = 0; i < l.log_count; i++)
+		blockdev_file_close(l.log[i]);
+	for (uint16_t i = 0; rc == 0 && i < l.log_count; i++) {
+		streams_path(o->data, i, path);
+		temporary_path(o, i, next);
+		error = blockdev_file_rename(next, path);
+		rc = error ? fail_format(path, error) : 0;
+	}
+	for (uint16_t i = 0; rc != 0 && i < l.log_count; i++)
+		remove_stream(o, i);
+	return rc;
 }
 
 int cairnutil_format(const struct cairnutil_options *o)
@@ -235,18 +308,9 @@ int cairnutil_format(const struct cairnutil_options *o)
 	snprintf(path, sizeof(path), "%s/" KEY_FILE_STATE, o->data);
 	if (o->join)
 		unlink(path);
-	for (uint16_t i = 0; i < o->streams; i++) {
-		snprintf(path, sizeof(path), "%s/stream-%u.wal", o->data, i);
-		rc = format_stream(o, path, i);
-		if (rc == 0)
-			continue;
-		rc = fail_format(path, rc);
-		while (i-- > 0) {
-			snprintf(path, sizeof(path), "%s/stream-%u.wal", o->data, i);
-			remove_stream(o, path, i);
-		}
+	rc = create_logs(o);
+	if (rc != 0)
 		return rc;
-	}
 	if (o->versions_above != 0)
 		snprintf(above, sizeof(above), ", versions above %" PRIu64, o->versions_above);
 	printf("formatted %s: cluster %016" PRIx64 ", %s, node %" PRIu64 "%s%s%s, %" PRIu64

@@ -96,6 +96,7 @@ static void usage(FILE *out)
 	      "      --device DEV        use a whole block device as a log; repeat for each "
 	      "worker\n"
 	      "      --versions-above N  start the versions of a new cluster above N\n"
+	      "      --load-as-of MS     used by --from-backup to store keys from standard input\n"
 	      "      --engine E          hermes or raft (default hermes)\n"
 	      "      --join              the node will be added with cairnctl node register\n"
 	      "      --witness           the node votes but stores no data\n"
@@ -142,6 +143,7 @@ enum option_id {
 	OPTION_NO_COPY,
 	OPTION_DEVICE,
 	OPTION_VERSIONS_ABOVE,
+	OPTION_LOAD_AS_OF,
 	OPTION_RESTORE,
 	OPTION_SALVAGE,
 	OPTION_MERGE,
@@ -168,6 +170,7 @@ static const struct ctl_option long_options[] = {
 	{ "no-copy", NULL, NULL, OPTION_NO_COPY },
 	{ "device", "VALUE", NULL, OPTION_DEVICE },
 	{ "versions-above", "VALUE", NULL, OPTION_VERSIONS_ABOVE },
+	{ "load-as-of", "VALUE", NULL, OPTION_LOAD_AS_OF },
 	{ "restore", NULL, NULL, OPTION_RESTORE },
 	{ "salvage", NULL, NULL, OPTION_SALVAGE },
 	{ "merge", "VALUE", NULL, OPTION_MERGE },
@@ -204,6 +207,8 @@ static int set_number(struct cairnutil_options *o, int id, const char *text)
 		  1ull << 50 },
 		{ OPTION_VERSIONS_ABOVE, "versions-above", &o->versions_above,
 		  &o->has_versions_above, 0, VERSIONS_ABOVE_MAX },
+		{ OPTION_LOAD_AS_OF, "load-as-of", &o->load_as_of_ms, &o->has_load_as_of, 0,
+		  INT64_MAX },
 	};
 
 	for (size_t i = 0; i < ARRAY_LEN(table); i++) {

@@ -3,12 +3,14 @@
 
 #include <errno.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "mgmt/cli/access_error.h"
 #include "mgmt/cli/ask.h"
 #include "mgmt/cli/chosen.h"
 #include "mgmt/cli/ssh.h"
 #include "mgmt/common/error_id.h"
+#include "mgmt/os/fan_out.h"
 #include "mgmt/os/saved_text.h"
 #include "mgmt/os/waiter.h"
 #include "replication/core/types.h"
@@ -218,6 +220,47 @@ int hosts_step(struct hosts_step *calls, size_t count, const char *step)
 			rc = step_guard(step_guard_context);
 	for (size_t i = 0; i < count; i++) {
 		int one = finish_step(&calls[i], step, &children[i]);
+
+		rc = rc ? rc : one;
+	}
+	return rc;
+}
+
+int hosts_step_with_backup(struct hosts_step *calls, size_t count, const char *step,
+			   int (*send)(void *context, FILE *out), void *context)
+{
+	struct process children[NODES_MAX];
+	struct fan_out pipes = { 0 };
+	FILE *out = fan_out_open(&pipes);
+
+	if (!out)
+		output_no_memory();
+	must(count <= NODES_MAX);
+	for (size_t i = 0; i < count; i++) {
+		const int stdio[] = { fan_out_add(&pipes), PROCESS_CAPTURE, PROCESS_CAPTURE };
+
+		children[i] = (struct process) { .stdio = stdio, .show_errors = true };
+		hosts_start(calls[i].host, (const char *[]) { "provision", step, NULL },
+			    &children[i]);
+		children[i].stdio = NULL;
+		close(stdio[0]);
+		dprintf(pipes.fd[i], "%s", pool_dump(calls[i].request));
+	}
+	int rc = send(context, out);
+
+	fclose(out);
+	/* A backup is valid only if nothing follows its trailer, so the other hosts wait. */
+	close(pipes.fd[0]);
+	const int first_rc = finish_step(&calls[0], step, &children[0]);
+
+	for (size_t i = 1; i < count; i++) {
+		if (first_rc)
+			dprintf(pipes.fd[i], "cancelled");
+		close(pipes.fd[i]);
+	}
+	rc = first_rc ? first_rc : rc;
+	for (size_t i = 1; i < count; i++) {
+		const int one = finish_step(&calls[i], step, &children[i]);
 
 		rc = rc ? rc : one;
 	}

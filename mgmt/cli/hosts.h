@@ -51,6 +51,13 @@ struct hosts_step {
 int hosts_step(struct hosts_step *calls, size_t count, const char *step);
 
 /*
+ * Like hosts_step, but after its request, each host receives the backup that `send` writes. Unless
+ * the first host succeeds, the others receive an invalid backup. `send` returns an exit code.
+ */
+int hosts_step_with_backup(struct hosts_step *calls, size_t count, const char *step,
+			   int (*send)(void *context, FILE *out), void *context);
+
+/*
  * Makes hosts_step call `guard` before a step and repeatedly while it runs, for example to renew a
  * lock. If the guard returns an error, the step fails with that exit code. NULL removes the guard.
  */

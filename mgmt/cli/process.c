@@ -46,7 +46,8 @@ int process_spawn(const struct spawn *spawn, pid_t *ret_pid)
 	struct process_options options = { .detached = true, .prepare = prepare, .context = spawn };
 	int log = open(spawn->log ? spawn->log : "/dev/null",
 		       O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0644);
-	int stdio[] = { PROCESS_NULL, spawn->inherit ? STDOUT_FILENO : log,
+	int stdio[] = { spawn->input ? spawn->input : PROCESS_NULL,
+			spawn->inherit ? STDOUT_FILENO : log,
 			spawn->inherit ? STDERR_FILENO : log };
 	pid_t pid;
 

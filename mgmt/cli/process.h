@@ -15,6 +15,7 @@ struct spawn {
 	const char *const *argv; /* argv[0] is the program's path; NULL-terminated */
 	const char *log;	 /* standard output and error are appended here; NULL: /dev/null */
 	const char *netns;	 /* name of a network namespace, or NULL */
+	int input;		 /* its standard input; 0 means /dev/null */
 	bool unprivileged;	 /* run it without capabilities, even as root */
 	bool inherit;		 /* keep our standard output and error instead of log */
 };

@@ -9,6 +9,7 @@
 #include "mgmt/cli/add_node.h"
 #include "mgmt/cli/change.h"
 #include "mgmt/cli/fit.h"
+#include "mgmt/lab/lab_backup.h"
 #include "mgmt/lab/lab_folder.h"
 #include "mgmt/lab/lab_keys.h"
 #include "mgmt/lab/lab_links.h"
@@ -18,6 +19,7 @@
 #include "mgmt/lab/lab_state.h"
 #include "mgmt/os/clock.h"
 #include "mgmt/os/quote.h"
+#include "replication/core/time_units.h"
 
 #define STOP_MS	  5000u
 #define SWITCH_MS 20000u
@@ -63,7 +65,7 @@ static unsigned stop_all(const char *dir, int signal)
 	return count + stop_program(dir, LAB_SWITCH, LAB_ALL_NODES, signal);
 }
 
-static int bring_up(const struct ctl_call *call, struct lab *lab)
+static int bring_up(const struct ctl_call *call, struct lab *lab, struct backup_load *backup)
 {
 	uint64_t patience = START_NS;
 	uint32_t all = (1u << lab->nodes) - 1;
@@ -81,7 +83,7 @@ static int bring_up(const struct ctl_call *call, struct lab *lab)
 	if (!rc)
 		rc = lab_nodes_create(lab, all);
 	if (!rc)
-		rc = lab_nodes_format(lab, all);
+		rc = backup->source ? lab_backup_format(lab, backup) : lab_nodes_format(lab, all);
 	if (!rc && lab_state_has_namespaces(lab))
 		rc = lab_links_up(lab);
 	if (!rc && lab_state_has_switch(lab))
@@ -95,7 +97,12 @@ static int bring_up(const struct ctl_call *call, struct lab *lab)
 	if (!rc)
 		rc = lab_nodes_wait(lab, all, true, patience / 1000000);
 	lab->up = true;
-	return rc ? rc : lab_state_save(lab);
+	if (!rc)
+		rc = lab_state_save(lab);
+	if (rc || !backup->source)
+		return rc;
+	rc = lab_backup_finish(lab, backup);
+	return rc ? rc : lab_nodes_wait(lab, all, true, patience / NSEC_PER_MSEC);
 }
 
 /* The endpoint as libcairn and --endpoints accept it. */
@@ -132,7 +139,7 @@ static void print_endpoints(const struct lab *lab, bool secure)
 			    redis, LAB_REDIS_PORT);
 }
 
-int lab_up(const struct ctl_call *call)
+static int create_lab(const struct ctl_call *call, struct backup_load *backup)
 {
 	char dir[LAB_DIR_BYTES];
 	uint64_t started = clock_now_ms();
@@ -140,7 +147,7 @@ int lab_up(const struct ctl_call *call)
 	int rc = lab_file_dir(call, dir);
 
 	if (!rc)
-		rc = lab_options_read(call, &lab);
+		rc = lab_options_read(call, &lab, backup);
 	if (!rc && args_option(call, "secure") && args_option(call, "no-auth"))
 		rc = output_fail(CTL_EXIT_USAGE, "CAIRN-0703", "omit one of them",
 				 "--secure and --no-auth are mutually exclusive");
@@ -151,7 +158,7 @@ int lab_up(const struct ctl_call *call)
 	if (rc)
 		return rc;
 	memcpy(lab.dir, dir, sizeof(lab.dir));
-	rc = bring_up(call, &lab);
+	rc = bring_up(call, &lab, backup);
 	if (rc) {
 		stop_all(dir, SIGTERM);
 		lab_links_down(&lab);
@@ -170,6 +177,15 @@ int lab_up(const struct ctl_call *call)
 		    (double)(clock_now_ms() - started) / 1000);
 	print_endpoints(&lab, lab_keys_secure(call));
 	return output_flush();
+}
+
+int lab_up(const struct ctl_call *call)
+{
+	struct backup_load backup = { 0 };
+	int rc = create_lab(call, &backup);
+
+	backup_load_close(&backup);
+	return rc;
 }
 
 int lab_down(const struct ctl_call *call)

@@ -14,6 +14,7 @@ bool lab_keys_secure(const struct ctl_call *call)
 {
 	const char *backup = args_option(call, "for-backup");
 
+	backup = backup ? backup : args_option(call, "from-backup");
 	if (args_option(call, "no-auth"))
 		return false;
 	return args_option(call, "secure") || (backup && backup_source_is_encrypted(backup));

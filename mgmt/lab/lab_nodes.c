@@ -187,36 +187,57 @@ static int reap(pid_t pid)
 	return WIFEXITED(status) ? WEXITSTATUS(status) : 128;
 }
 
-int lab_nodes_format(const struct lab *lab, uint32_t nodes)
+int lab_nodes_format_start(const struct lab *lab, uint32_t nodes, struct lab_formatting *f)
 {
-	char program[512], config[LAB_PATH_BYTES], log[LAB_PATH_BYTES], above[24];
-	const char *argv[] = { program,	    "format",		"--config", config, "--engine",
-			       lab->engine, "--versions-above", above,	    NULL };
-	struct spawn spawn = { .argv = argv, .log = log };
-	pid_t pid[NODES_MAX] = { 0 };
-	int rc = need_program("cairnutil", program), bad = -1;
+	const char *above = pool_text("--versions-above=%" PRIu64, lab->versions_above);
+	char program[512], config[LAB_PATH_BYTES], log[LAB_PATH_BYTES];
+	int rc = need_program("cairnutil", program);
 
-	snprintf(above, sizeof(above), "%" PRIu64, lab->versions_above);
 	for (uint32_t i = 0; !rc && i < lab->nodes; i++) {
+		const char *role = i < lab->founders ? above : "--join";
+		const char *option = f->input[i] ? f->option : NULL;
+		const char *argv[] = { program,	    "format", "--config", config, "--engine",
+				       lab->engine, role,     option,	  NULL };
+
 		if (!(nodes >> i & 1))
 			continue;
-		argv[6] = i < lab->founders ? "--versions-above" : "--join";
-		argv[7] = i < lab->founders ? above : NULL;
 		lab_state_node_path(lab, i, "node.toml", config);
 		lab_state_node_path(lab, i, "format.log", log);
-		if (process_spawn(&spawn, &pid[i]) < 0)
-			bad = (int)i;
+		int error = process_spawn(
+			&(struct spawn) { .argv = argv, .log = log, .input = f->input[i] },
+			&f->pid[i]);
+
+		if (error)
+			f->pid[i] = error;
+		if (f->input[i])
+			close(f->input[i]);
 	}
+	return rc;
+}
+
+int lab_nodes_format_wait(const struct lab *lab, const struct lab_formatting *f)
+{
+	char log[LAB_PATH_BYTES];
+	int bad = -1;
+
 	for (uint32_t i = 0; i < lab->nodes; i++)
-		if (pid[i] && reap(pid[i]) != 0)
+		if (f->pid[i] < 0 || (f->pid[i] > 0 && reap(f->pid[i]) != 0))
 			bad = (int)i;
-	if (rc || bad < 0)
-		return rc;
+	if (bad < 0)
+		return CTL_EXIT_OK;
 	lab_state_node_path(lab, (uint32_t)bad, "format.log", log);
 	process_tail(log);
 	return output_fail(CTL_EXIT_FAILED, "CAIRN-0515",
 			   "see the log excerpt above; --wal-bytes sets the size of each log",
 			   "cannot format node %d: '%s'", bad, log);
+}
+
+int lab_nodes_format(const struct lab *lab, uint32_t nodes)
+{
+	struct lab_formatting formatting = { 0 };
+	int rc = lab_nodes_format_start(lab, nodes, &formatting);
+
+	return rc ? rc : lab_nodes_format_wait(lab, &formatting);
 }
 
 /* The gateway's ports from the switch's ready file. */

@@ -6,6 +6,8 @@
 #ifndef CAIRN_MGMT_LAB_LAB_NODES_H
 #define CAIRN_MGMT_LAB_LAB_NODES_H
 
+#include <sys/types.h>
+
 #include "mgmt/lab/lab_state.h"
 
 #define LAB_ALL_NODES ((1u << NODES_MAX) - 1)
@@ -18,6 +20,17 @@ int lab_nodes_introduce(const struct lab *lab, uint32_t node);
 
 /* lab_nodes_format: as cluster init does, for the nodes in the bit set, all at once. */
 int lab_nodes_format(const struct lab *lab, uint32_t nodes);
+
+struct lab_formatting {
+	/* If not 0, cairnutil gets this standard input, which is then closed, and `option`. */
+	int input[NODES_MAX];
+	const char *option;
+	pid_t pid[NODES_MAX]; /* 0 for the other nodes, or a negative errno */
+};
+
+/* The two halves of lab_nodes_format. */
+int lab_nodes_format_start(const struct lab *lab, uint32_t nodes, struct lab_formatting *f);
+int lab_nodes_format_wait(const struct lab *lab, const struct lab_formatting *f);
 
 /* lab_nodes_add_redis: [redis] of their configurations, when the switch has told its ports. */
 int lab_nodes_add_redis(const struct lab *lab, uint32_t nodes);

@@ -160,23 +160,52 @@ static int read_service(const struct ctl_call *call, struct lab *lab)
 }
 
 /* Enlarges the lab for the backup, except for the sizes that the user has chosen. */
-static void fit_backup(const struct ctl_call *call, struct lab *lab)
+static void fit_backup(const struct ctl_call *call, struct lab *lab,
+		       const struct backup_needs *needs)
 {
-	struct backup_needs needs;
-
-	backup_argument_needs(args_option(call, "for-backup"), &needs);
-	uint64_t values = backup_needs_value_bytes(&needs);
+	uint64_t values = backup_needs_value_bytes(needs);
 
 	if (!args_option(call, "wal-bytes"))
 		lab->wal_bytes = max_u64(lab->wal_bytes, round_up(4 * values / lab->workers, 4096));
 	if (args_option(call, "keys"))
 		return;
-	lab->keys = max_u64(lab->keys, backup_needs_keys_max(&needs));
+	lab->keys = max_u64(lab->keys, backup_needs_keys_max(needs));
 	if (!args_option(call, "wal-bytes") && !args_option(call, "value-bytes"))
 		lab->value_bytes = max_u64(lab->value_bytes, values);
 }
 
-int lab_options_read(const struct ctl_call *call, struct lab *lab)
+/* The lab takes the ID of the cluster that was backed up, so that its clients can continue. */
+static int read_backup(const struct ctl_call *call, struct lab *lab, struct backup_load *load)
+{
+	const char *prepared_for = args_option(call, "for-backup");
+	struct backup_heritage backup;
+	struct backup_needs needs;
+	int rc;
+
+	load->source = args_option(call, "from-backup");
+	lab->for_backup = prepared_for || load->source;
+	if (!lab->for_backup)
+		return CTL_EXIT_OK;
+	if (prepared_for && load->source)
+		return output_fail(CTL_EXIT_USAGE, "CAIRN-0703", "omit one of them",
+				   "--for-backup and --from-backup are mutually exclusive");
+	rc = load->source ? backup_load_open(load) : backup_argument_for(call, &backup);
+	if (rc)
+		return rc;
+	if (load->source) {
+		backup.versions_above = load->versions_above;
+		backup.cluster = backup_chain_newest(&load->chain)->head.cluster;
+		needs = load->needs;
+	} else {
+		backup_argument_needs(prepared_for, &needs);
+	}
+	lab->versions_above = backup.versions_above;
+	lab->cluster = backup.cluster;
+	fit_backup(call, lab, &needs);
+	return CTL_EXIT_OK;
+}
+
+int lab_options_read(const struct ctl_call *call, struct lab *lab, struct backup_load *ret_load)
 {
 	static const char *const idles[] = { "wait", "adaptive", "spin", "auto", NULL };
 	static const char *const links[] = { LAB_LINKS_NAMES, NULL };
@@ -213,15 +242,5 @@ int lab_options_read(const struct ctl_call *call, struct lab *lab)
 	snprintf(lab->tag, sizeof(lab->tag), "%04x", random[0] & 0xffff);
 	snprintf(lab->memif_socket, sizeof(lab->memif_socket), "cairn-lab-%08x", random[1]);
 	lab->cluster = (uint64_t)random[2] << 32 | random[3] | 1;
-	lab->for_backup = args_option(call, "for-backup") != NULL;
-	/* In the place of that cluster: programs that used it go on. */
-	struct backup_heritage backup;
-
-	rc = backup_argument_for(call, &backup);
-	if (rc || !lab->for_backup)
-		return rc;
-	lab->versions_above = backup.versions_above;
-	lab->cluster = backup.cluster;
-	fit_backup(call, lab);
-	return CTL_EXIT_OK;
+	return read_backup(call, lab, ret_load);
 }

@@ -10,6 +10,7 @@ import sys
 from pathlib import Path
 
 sys.path.insert(1, str(Path(__file__).resolve().parents[1]))
+from harness.lab import ENGINE
 from hosts import (SMALL, TIMERS, Host, await_health, expect, install, machines, main, note, on_all,
                    refused, until)
 
@@ -42,9 +43,9 @@ then
 fi
 exec ssh "$@"
 """
-# Stands in for ssh. Passes on the first BYTES of a restore, reports that, and waits for the test.
+# Stands in for ssh. Passes on the first BYTES of a REQUEST, reports that, and waits for the test.
 THROTTLE = r"""#!/bin/bash
-[[ $(tr '\0' ' ' < /proc/$PPID/cmdline) == *" restore "* ]] || exec ssh "$@"
+[[ $(tr '\0' ' ' < /proc/$PPID/cmdline) == *"REQUEST"* ]] || exec ssh "$@"
 { stdbuf -o0 head -c BYTES; touch /root/paused; while [ -e /root/paused ]; do sleep 0.1; done; } |
     ssh "$@"
 """
@@ -378,9 +379,10 @@ def test_unsecured(desk, servers):
     check_copy(desk, servers[1])
 
 
-def pause_restore(desk, command, sent):
+def pause_restore(desk, command, sent, request=" restore "):
     """Start the command, and return when it has sent this many bytes of the backup to the node."""
-    desk.write("/root/throttle", THROTTLE.replace("BYTES", str(sent)), "755")
+    desk.write("/root/throttle", THROTTLE.replace("BYTES", str(sent)).replace("REQUEST", request),
+               "755")
     desk.shell(f"rm -f paused; CAIRN_SSH=/root/throttle {command} > log 2>&1 < /dev/null & "
                "echo $! > pid")
     until(lambda: os.path.exists(desk.path("/root/paused")), 300, "the restore has begun")
@@ -431,6 +433,30 @@ def test_restore(desk, servers):
            "fencing tokens increase")
     desk.shell(f"cairnctl kv del key1 && {create} chain")
     desk.shell("cairnctl kv get key1", code=3)
+
+
+def test_load(desk, servers):
+    """No node starts with a part of the backup, whichever machine fails while the logs are written.
+    The hosts use sudo."""
+    make_chain(desk)
+    for server in servers[:3]:
+        server.add_sudo_user("loader")
+    create = (f"cairnctl cluster create loader@node0 loader@node1 loader@node2 {TIMERS} "
+              "--set memory.value_bytes=64MiB --set storage.wal_bytes=80MiB --set cpu.workers=1 "
+              f"--engine {ENGINE} --from-backup chain")
+    for victims in [], servers[1:2]:
+        pause_restore(desk, create, 9 << 20, "node1 provision load")
+        on_all(victims, Host.power_off)
+        desk.shell("kill -KILL $(cat pid); rm paused")
+        on_all(victims, Host.boot)
+        for server in servers[:3]:
+            server.shell("flock /run/cairn-provision.lock true && ! ls /var/lib/cairn/*.wal")
+    done = desk.shell(create)
+    expect("continuing with cluster" in done.stderr and done.stderr.count("writing the backup") == 3,
+           f"the nodes keep the plan to write their logs: {done.stderr}")
+    desk.shell("cairnctl context use cairn-2 && cairnctl cluster verify")
+    desk.shell("cairnctl kv export key | sort | cmp - records")
+    expect(desk.shell("cairnctl log tail orders | cut -f 2").stdout == "first\nsecond\n", "the log")
 
 
 def test_restore_hosted(desk, servers):
@@ -533,7 +559,7 @@ def test(build, names):
         desk.write("/root/killer", KILLER, "755")
         for name in names or ("refusals", "options", "sudo", "create", "power", "replace",
                               "changed_options", "outdated", "changed_meanwhile", "reused",
-                              "unsecured", "restore", "restore_hosted", "single_xdp",
+                              "unsecured", "restore", "load", "restore_hosted", "single_xdp",
                               "abandoned", "restore_full", "until"):
             globals()["test_" + name](desk, servers)
             note(f"passed: {name}")

@@ -93,6 +93,7 @@ smoke_tests = {
     'deadlines': {'timeout': 180},
     'dpdk': {'timeout': 400},
     'fencing': {'timeout': 600},
+    'from_backup': {'timeout': 180},
     'imports': {'timeout': 120},
     'interrupted': {'timeout': 240},
     'large': {'timeout': 180},

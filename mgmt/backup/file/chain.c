@@ -505,26 +505,37 @@ int backup_chain_next(struct backup_chain *c, struct backup_record *ret_record)
 	}
 }
 
-int backup_chain_join(struct backup_chain *c, FILE *out)
+int backup_chain_split(struct backup_chain *c, FILE *const *out, uint32_t count,
+		       uint32_t (*part_of)(void *context, const struct backup_record *r),
+		       void *context)
 {
 	const struct backup_link *last = backup_chain_newest(c);
 	struct backup_head head = last->head;
-	struct backup_writer w = { 0 };
+	struct backup_writer w[BACKUP_CHAIN_PARTS_MAX] = { 0 };
 	struct backup_record record;
-	int rc = 0, error;
+	int rc = 0, error = 0;
 
+	must(count <= BACKUP_CHAIN_PARTS_MAX);
 	head.base = 0;
 	head.after = c->link[0].head.after;
-	error = backup_begin(&w, out, &head);
+	for (uint32_t i = 0; !error && i < count; i++)
+		error = backup_begin(&w[i], out[i], &head);
 	while (!error && (rc = backup_chain_next(c, &record)) == 1)
-		error = backup_add(&w, &record);
-	w.end.label = last->end.label;
-	if (!error && !rc)
-		error = backup_finish(&w, last->end.ended_ms);
-	backup_writer_free(&w);
+		error = backup_add(&w[part_of ? part_of(context, &record) : 0], &record);
+	for (uint32_t i = count; i-- > 0;) {
+		w[i].end.label = last->end.label;
+		if (!error && !rc)
+			error = backup_finish(&w[i], last->end.ended_ms);
+		backup_writer_free(&w[i]);
+	}
 	if (error)
 		c->path = NULL;
 	return error ? error : rc;
+}
+
+int backup_chain_join(struct backup_chain *c, FILE *out)
+{
+	return backup_chain_split(c, &out, 1, NULL, NULL);
 }
 
 void backup_chain_reason(const struct backup_chain *c, int rc, char text[BACKUP_CHAIN_REASON_BYTES])

@@ -92,4 +92,13 @@ void backup_chain_reason(const struct backup_chain *c, int rc,
  */
 int backup_chain_join(struct backup_chain *c, FILE *out);
 
+/*
+ * Like backup_chain_join(), but write `count` backups. part_of returns the index of the one that
+ * gets a record. The first backup is completed last.
+ */
+#define BACKUP_CHAIN_PARTS_MAX 2u
+int backup_chain_split(struct backup_chain *c, FILE *const *out, uint32_t count,
+		       uint32_t (*part_of)(void *context, const struct backup_record *r),
+		       void *context);
+
 #endif

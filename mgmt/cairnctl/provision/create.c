@@ -108,7 +108,7 @@ static int make_plan(struct create *c)
 	uint64_t id = 0;
 	int rc = from_backup_plan(&c->backup, c->shared, c->hosts, c->count);
 
-	if (!rc && !c->backup.source)
+	if (!rc && !c->backup.load.source)
 		rc = access_check_free(plan_text(c->shared, "cluster.name", NAME_DEFAULT));
 	if (!rc)
 		rc = network_choose(c->call, c->hosts, c->count);
@@ -119,7 +119,7 @@ static int make_plan(struct create *c)
 	plan_set_text(c->shared, "cluster.keys", "");
 	plan_set_text(c->shared, "cluster.engine",
 		      plan_text(c->shared, "cluster.engine", "hermes"));
-	if (!rc && !c->backup.source)
+	if (!rc && !c->backup.load.source)
 		plan_choose_workers(c->shared, c->hosts, c->count);
 	plan_choose_sizes(c->shared, c->hosts, c->count);
 	name_nodes(c);
@@ -132,6 +132,8 @@ static int make_plan(struct create *c)
 			rc = plan_configure(&c->hosts[i], settings, c->hosts, c->count,
 					    &c->configs[i]);
 	}
+	if (!rc)
+		from_backup_plan_load(&c->backup, c->hosts, c->count);
 	return rc ? rc : network_check_firewall(c->hosts, c->count, NULL);
 }
 
@@ -179,6 +181,7 @@ static int recall_plan(struct create *c, const struct fleet_host *committed)
 		if (strcmp(ask_text(h->facts, "cluster", ""), cluster) == 0 &&
 		    is_initial_member(c, h)) {
 			plan_recall(h);
+			h->load_as_of_ms = ask_number(h->facts, "load_as_of_ms");
 			continue;
 		}
 		if (fleet_is_committed(h))
@@ -252,7 +255,7 @@ static void open_context(struct create *c, const char *cluster)
 static int start_nodes(struct create *c)
 {
 	const char *cluster = setting(c, "cluster.id", "");
-	const char *keys = ask_text(c->backup.description, "keys", NULL);
+	const char *keys = ask_text(c->backup.load.description, "keys", NULL);
 	int rc = c->configs[0] && !keys ? access_make_keys(c->encrypt, &keys) : CTL_EXIT_OK;
 
 	for (size_t i = 0; i < c->count && c->configs[i] && !rc; i++)
@@ -262,8 +265,10 @@ static int start_nodes(struct create *c)
 	if (!rc && !fleet_state_is(c->hosts, STEP_CONFIGURED))
 		rc = fleet_rehearse(c->hosts + 1, c->count - 1, cluster);
 	if (!rc)
-		rc = fleet_apply(c->hosts, 1, cluster);
+		rc = from_backup_load(&c->backup, c->hosts, c->count, cluster);
 	if (!rc)
+		rc = fleet_apply(c->hosts, 1, cluster);
+	if (!rc || c->hosts[0].is_applied)
 		open_context(c, cluster);
 	return rc ? rc : fleet_apply(c->hosts + 1, c->count - 1, cluster);
 }
@@ -287,7 +292,7 @@ static void complete_context(const struct create *c, json_t *report)
 		return;
 	context_try_endpoints(context);
 	if (context_save(context) != CTL_EXIT_OK ||
-	    target_adopt(name, c->backup.source != NULL) != CTL_EXIT_OK)
+	    target_adopt(name, c->backup.load.source != NULL) != CTL_EXIT_OK)
 		return;
 	json_object_set_new(report, "context", json_string(name));
 }
@@ -301,7 +306,7 @@ static bool has_listener(const json_t *settings)
 /* A restored gateway keeps its users as they were, because applications depend on them. */
 static bool has_new_gateway(const struct create *c)
 {
-	const json_t *original = json_object_get(c->backup.description, "settings");
+	const json_t *original = json_object_get(c->backup.load.description, "settings");
 
 	return has_listener(c->hosts[0].settings) &&
 	       (!has_listener(original) || args_option(c->call, "redis"));
@@ -328,8 +333,9 @@ static int finish(struct create *c, json_t *report)
 {
 	const char *name = setting(c, "cluster.name", NAME_DEFAULT), *state = "";
 	/* The files of the cluster that was lost may still be in this directory. */
-	const char *files =
-		c->backup.source ? pool_text("%s-%.8s", name, setting(c, "cluster.id", "")) : name;
+	const char *files = c->backup.load.source
+				    ? pool_text("%s-%.8s", name, setting(c, "cluster.id", ""))
+				    : name;
 	uint64_t end_ms = clock_now_ms() + c->wait_ms;
 	int rc = CTL_EXIT_OK;
 
@@ -351,8 +357,9 @@ static int finish(struct create *c, json_t *report)
 	json_object_set_new(report, CTL_FIELD_STATE, json_string(state));
 	if (c->call->format != CTL_JSON)
 		access_explain(c->hosts, files, report);
-	if (c->backup.source)
-		backup_promise_resume(c->backup.description, ask_text(report, "context", NULL));
+	if (c->backup.load.source)
+		backup_promise_resume(c->backup.load.description,
+				      ask_text(report, "context", NULL));
 	return CTL_EXIT_OK;
 }
 
@@ -383,6 +390,7 @@ int provision_create(const struct ctl_call *call)
 		rc = rc ? rc : from_backup_restore(&c.backup, c.hosts, c.wait_ms);
 		rc = rc ? rc : finish(&c, report);
 	}
+	backup_load_close(&c.backup.load);
 	if (rc)
 		return rc;
 	return call->format == CTL_JSON ? output_json("cairn.plan/1", json_incref(report))

@@ -121,6 +121,9 @@ int fleet_stage(struct fleet_host *host, const char *config, const char *keys, b
 	if (host->versions_above != 0)
 		json_object_set_new(host->request, "versions_above",
 				    json_sprintf("%" PRIu64, host->versions_above));
+	if (host->load_as_of_ms != 0)
+		json_object_set_new(host->request, "load_as_of_ms",
+				    json_sprintf("%" PRIu64, host->load_as_of_ms));
 	return fleet_step(host, 1, "stage");
 }
 
@@ -132,20 +135,59 @@ int fleet_rehearse(struct fleet_host *hosts, size_t count, const char *cluster)
 	return fleet_step(hosts, count, "apply");
 }
 
+/* The user may have been added to the group cairn, which takes a new login. */
+static void log_in_again(const struct hosts_step *calls, size_t count)
+{
+	for (size_t i = 0; i < count; i++)
+		if (json_is_true(json_object_get(calls[i].response, "new_group")))
+			ssh_disconnect();
+}
+
 int fleet_apply(struct fleet_host *hosts, size_t count, const char *cluster)
 {
-	for (size_t i = 0; i < count; i++) {
-		output_note("%s: %s", fleet_name(&hosts[i]),
-			    fleet_state_is(&hosts[i], STEP_CONFIGURED)
+	const json_t *request = pool_keep(json_pack("{s:s}", "cluster", cluster));
+	struct hosts_step calls[NODES_MAX];
+	size_t call_count = 0;
+
+	for (const struct fleet_host *h = hosts; h < hosts + count; h++) {
+		if (h->is_applied)
+			continue;
+		output_note("%s: %s", fleet_name(h),
+			    fleet_state_is(h, STEP_CONFIGURED)
 				    ? "already formatted; starting the node if it is stopped"
 				    : "formatting the log and starting the node");
-		hosts[i].request = pool_keep(json_pack("{s:s}", "cluster", cluster));
+		calls[call_count++] = (struct hosts_step) { h->name, request, NULL };
 	}
-	int rc = fleet_step(hosts, count, "apply");
+	int rc = hosts_step(calls, call_count, "apply");
 
-	for (size_t i = 0; i < count; i++)
-		if (json_is_true(json_object_get(hosts[i].response, "new_group")))
-			ssh_disconnect();
+	log_in_again(calls, call_count);
+	return rc;
+}
+
+int fleet_load(struct fleet_host *hosts, size_t count, const char *cluster,
+	       int (*send)(void *context, FILE *out), void *context)
+{
+	const json_t *request = pool_keep(json_pack("{s:s}", "cluster", cluster));
+	struct fleet_host *loaded[NODES_MAX];
+	struct hosts_step calls[NODES_MAX];
+	size_t call_count = 0;
+
+	for (struct fleet_host *h = hosts; h < hosts + count; h++) {
+		if (h->load_as_of_ms == 0)
+			continue;
+		output_note("%s: writing the backup to the log and starting the node",
+			    fleet_name(h));
+		loaded[call_count] = h;
+		calls[call_count++] = (struct hosts_step) { h->name, request, NULL };
+	}
+	if (call_count == 0)
+		return CTL_EXIT_OK;
+	int rc = hosts_step_with_backup(calls, call_count, STEP_LOAD, send, context);
+
+	for (size_t i = 0; i < call_count; i++)
+		loaded[i]->is_applied = json_is_object(calls[i].response) &&
+					!json_object_get(calls[i].response, CTL_FIELD_ERROR);
+	log_in_again(calls, call_count);
 	return rc;
 }
 

@@ -27,6 +27,8 @@ struct fleet_host {
 	json_t *settings;	 /* name to TOML text */
 	const char *purpose;	 /* see STEP_PURPOSE; may be NULL */
 	uint64_t versions_above; /* not 0 if the cluster is created for a backup */
+	uint64_t load_as_of_ms;	 /* not 0 if its logs are to be formatted with the backup's keys */
+	bool is_applied;	 /* by fleet_load */
 	bool may_be_full;	 /* it holds a backup, so a lack of space is only a warning */
 
 	json_t *request, *response; /* of fleet_step */
@@ -62,7 +64,12 @@ int fleet_stage(struct fleet_host *host, const char *config, const char *keys, b
 /* Tries the staged plan on all hosts, while it can still be replaced. */
 int fleet_rehearse(struct fleet_host *hosts, size_t count, const char *cluster);
 
+/* Formats and starts the nodes, except those that fleet_load has started. */
 int fleet_apply(struct fleet_host *hosts, size_t count, const char *cluster);
+
+/* Like fleet_apply, for the hosts that have load_as_of_ms. `send` writes their keys. */
+int fleet_load(struct fleet_host *hosts, size_t count, const char *cluster,
+	       int (*send)(void *context, FILE *out), void *context);
 
 /* Discards a node that never joined, so that the host can take another plan. Inspect it again. */
 int fleet_withdraw(struct fleet_host *host);

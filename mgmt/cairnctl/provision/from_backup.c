@@ -1,23 +1,17 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "mgmt/cairnctl/provision/from_backup.h"
 
-#include <errno.h>
-#include <fcntl.h>
 #include <inttypes.h>
-#include <signal.h>
 #include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 
 #include "mgmt/backup/destination/moment.h"
-#include "mgmt/backup/file/disposable_keys.h"
 #include "mgmt/cairnctl/context/context.h"
 #include "mgmt/cairnctl/provision/inherit.h"
 #include "mgmt/cairnctl/provision/plan.h"
 #include "mgmt/cairnctl/provision/step.h"
 #include "mgmt/cli/ask.h"
 #include "mgmt/cli/backup_argument.h"
-#include "mgmt/cli/chosen.h"
 #include "mgmt/cli/ssh.h"
 #include "mgmt/common/error_id.h"
 #include "mgmt/common/footprint.h"
@@ -34,48 +28,17 @@ static void visit(void *context, const struct backup_record *r)
 {
 	struct from_backup *b = context;
 
-	if (key_is_description((struct cairn_bytes) { r->key, r->key_bytes }))
-		b->description =
-			pool_keep(json_loadb((const char *)r->value, r->value_bytes, 0, NULL));
-	else
-		backup_needs_add(&b->needs, r);
 	b->has_redis_users |= redis_users_is_key((struct cairn_bytes) { r->key, r->key_bytes });
-}
-
-static int fail_chain(const struct backup_chain *c, int error)
-{
-	return c->piped ? output_fail(CTL_EXIT_FAILED, ERROR_BACKUP_INVALID,
-				      "save the backup to a file",
-				      "--from-backup cannot read a pipe")
-			: backup_source_fail(c, error, output_feedback());
-}
-
-static int verify(struct from_backup *b)
-{
-	struct backup_chain *c = &b->chain;
-
-	c->largest_first = true;
-	c->visit = visit;
-	c->context = b;
-	int error = c->piped ? -ESPIPE : backup_chain_check(c);
-
-	if (error)
-		return fail_chain(c, error);
-	b->versions_above =
-		backup_argument_floor(&backup_chain_newest(c)->head, &backup_chain_newest(c)->end);
-	return b->versions_above != 0 ? CTL_EXIT_OK : fail_chain(c, -EOVERFLOW);
 }
 
 int from_backup_open(const struct ctl_call *call, struct from_backup *b)
 {
-	b->source = args_option(call, "from-backup");
-	if (!b->source)
+	b->load = (struct backup_load) { args_option(call, "from-backup"), visit, .context = b };
+	if (!b->load.source)
 		return CTL_EXIT_OK;
-	int rc = backup_argument_open(&b->chain, &b->source, 1, false);
+	int rc = backup_load_open(&b->load);
 
-	if (!rc)
-		rc = verify(b);
-	if (!rc && json_object_get(b->description, "keys") && args_option(call, "encrypt"))
+	if (!rc && json_object_get(b->load.description, "keys") && args_option(call, "encrypt"))
 		return output_fail(CTL_EXIT_USAGE, ERROR_FROM_BACKUP_INCOMPLETE,
 				   "omit it, and run cairnctl keys set --encrypt afterwards",
 				   "--encrypt does not apply, because the backup has a key file");
@@ -114,7 +77,7 @@ static json_t *inherit(const struct from_backup *b, const json_t *settings, bool
 	json_t *all = pool_keep(json_deep_copy(settings)), *value;
 	const char *name;
 
-	json_object_foreach(json_object_get(b->description, "settings"), name, value)
+	json_object_foreach(json_object_get(b->load.description, "settings"), name, value)
 	{
 		if (!is_chosen(name) && !is_service_address(name) &&
 		    (with_sizes || !is_size(name)) && !json_object_get(all, name))
@@ -128,7 +91,7 @@ static void note_service_addresses(const struct from_backup *b, const json_t *se
 	const char *name;
 	json_t *value;
 
-	json_object_foreach(json_object_get(b->description, "settings"), name, value)
+	json_object_foreach(json_object_get(b->load.description, "settings"), name, value)
 	{
 		if (is_service_address(name) && !json_object_get(settings, name))
 			output_note(
@@ -143,7 +106,7 @@ static json_t *resize(const struct from_backup *b, const json_t *given, uint64_t
 		      const struct fleet_host *hosts, size_t count)
 {
 	json_t *settings = inherit(b, given, false), *usual = inherit(b, given, false);
-	uint64_t keys = backup_needs_keys_max(&b->needs);
+	uint64_t keys = backup_needs_keys_max(&b->load.needs);
 
 	plan_choose_sizes(usual, hosts, count);
 	if (plan_parsed(usual)->memory_value_bytes < values &&
@@ -168,10 +131,10 @@ static int check_sizes(const struct from_backup *b, const json_t *settings)
 {
 	const struct config *c = plan_parsed(settings);
 	uint64_t logs = c->storage_wal_bytes * c->cpu_workers;
-	uint64_t spilled = min_u64(b->needs.snapshot_bytes, footprint_spill_bytes(c, logs));
+	uint64_t spilled = min_u64(b->load.needs.snapshot_bytes, footprint_spill_bytes(c, logs));
 	uint64_t bytes = min_u64(c->memory_value_bytes + spilled, logs);
 
-	if (bytes >= b->needs.bytes && c->memory_keys_max >= b->needs.keys)
+	if (bytes >= b->load.needs.bytes && c->memory_keys_max >= b->load.needs.keys)
 		return CTL_EXIT_OK;
 	return output_fail(CTL_EXIT_CONFLICT, ERROR_HOST_TOO_SMALL,
 			   "omit or raise --set memory.value_bytes, memory.keys_max and "
@@ -179,31 +142,32 @@ static int check_sizes(const struct from_backup *b, const json_t *settings)
 			   "the backup needs more than %" PRIu64 " MiB and %" PRIu64
 			   " keys, but the nodes would hold %" PRIu64 " MiB and %" PRIu64
 			   " keys; nothing was changed",
-			   b->needs.bytes >> 20, b->needs.keys, bytes >> 20, c->memory_keys_max);
+			   b->load.needs.bytes >> 20, b->load.needs.keys, bytes >> 20,
+			   c->memory_keys_max);
 }
 
 int from_backup_plan(const struct from_backup *b, json_t *settings, struct fleet_host *hosts,
 		     size_t count)
 {
-	if (!b->source)
+	if (!b->load.source)
 		return CTL_EXIT_OK;
 	json_t *planned = inherit(b, settings, true);
 
 	/* The original sizes held the data, and the machines may have no space for larger ones. */
-	if (!b->description || !plan_fits(planned, hosts, count)) {
-		planned = resize(b, settings, values_with_spilling(b->needs), hosts, count);
+	if (!b->load.description || !plan_fits(planned, hosts, count)) {
+		planned = resize(b, settings, values_with_spilling(b->load.needs), hosts, count);
 		if (!plan_parsed(planned)->storage_spill)
-			planned = resize(b, settings, backup_needs_value_bytes(&b->needs), hosts,
-					 count);
+			planned = resize(b, settings, backup_needs_value_bytes(&b->load.needs),
+					 hosts, count);
 	}
 	plan_choose_sizes(planned, hosts, count);
 	json_object_update(settings, planned);
 	note_service_addresses(b, settings);
 	for (size_t i = 0; i < count; i++)
-		hosts[i].versions_above = b->versions_above;
-	if (!json_object_get(b->description, "keys"))
+		hosts[i].versions_above = b->load.versions_above;
+	if (!json_object_get(b->load.description, "keys"))
 		output_note("the backup has no credentials, so applications need new ones");
-	if (b->has_redis_users && !b->description && !config_has_redis(plan_parsed(settings)))
+	if (b->has_redis_users && !b->load.description && !config_has_redis(plan_parsed(settings)))
 		output_note("warning: the backup has Redis users, but there is no --redis");
 	return check_sizes(b, settings);
 }
@@ -211,7 +175,7 @@ int from_backup_plan(const struct from_backup *b, json_t *settings, struct fleet
 static void name_file(const struct from_backup *b, const struct fleet_host *host, json_t *settings,
 		      const char *setting, const char *file)
 {
-	if (json_object_get(json_object_get(b->description, "files"), file) &&
+	if (json_object_get(json_object_get(b->load.description, "files"), file) &&
 	    !json_object_get(settings, setting))
 		plan_set_text(settings, setting, step_file_path(fleet_is_appliance(host), file));
 }
@@ -220,11 +184,11 @@ static void name_file(const struct from_backup *b, const struct fleet_host *host
  */
 int from_backup_adapt(const struct from_backup *b, const struct fleet_host *host, json_t **settings)
 {
-	struct fleet_host model = { .facts = b->description };
+	struct fleet_host model = { .facts = b->load.description };
 	json_t *addresses = pool_keep(json_object()), *value;
 	const char *name;
 
-	if (!b->description)
+	if (!b->load.description)
 		return CTL_EXIT_OK;
 	plan_recall(&model);
 	model.name = plan_text(model.settings, "node.name", ask_text(model.facts, "hostname", ""));
@@ -246,7 +210,7 @@ int from_backup_adapt(const struct from_backup *b, const struct fleet_host *host
 int from_backup_put_files(const struct from_backup *b, struct fleet_host *hosts, size_t count,
 			  const char *cluster)
 {
-	json_t *files = json_object_get(b->description, "files");
+	json_t *files = json_object_get(b->load.description, "files");
 
 	return json_object_size(files) != 0 ? fleet_put_files(hosts, count, cluster, files)
 					    : CTL_EXIT_OK;
@@ -255,8 +219,9 @@ int from_backup_put_files(const struct from_backup *b, struct fleet_host *hosts,
 /* Backup IDs are odd, so the cluster ID is never 0. */
 uint64_t from_backup_cluster_id(const struct from_backup *b, uint64_t random)
 {
-	return b->source ? random << 32 | (uint32_t)backup_chain_newest(&b->chain)->head.id
-			 : random;
+	return b->load.source
+		       ? random << 32 | (uint32_t)backup_chain_newest(&b->load.chain)->head.id
+		       : random;
 }
 
 const char *from_backup_purpose(const struct from_backup *b)
@@ -264,7 +229,7 @@ const char *from_backup_purpose(const struct from_backup *b)
 	uint64_t time_ms = backup_argument_fetched()->time_ms;
 	char text[BACKUP_MOMENT_BYTES];
 
-	return b->source && time_ms != 0
+	return b->load.source && time_ms != 0
 		       ? pool_text(PURPOSE "%s", backup_moment_text(time_ms, text))
 		       : NULL;
 }
@@ -273,7 +238,7 @@ static bool is_planned_for(const struct from_backup *b, const char *cluster)
 {
 	uint64_t id = strtoull(cluster, NULL, 16);
 
-	return !b->source || from_backup_cluster_id(b, id >> 32) == id;
+	return !b->load.source || from_backup_cluster_id(b, id >> 32) == id;
 }
 
 /*
@@ -315,7 +280,7 @@ static int return_to_instant(const struct ctl_call *call, struct from_backup *b,
 		"warning: the earlier command began to %s, so this one continues with that "
 		"state, although a later one exists",
 		purpose);
-	backup_chain_close(&b->chain);
+	backup_load_close(&b->load);
 	*b = (struct from_backup) { 0 };
 	backup_argument_rewind(until_ms);
 	return from_backup_open(call, b);
@@ -340,56 +305,62 @@ int from_backup_check(const struct ctl_call *call, struct from_backup *b,
 
 /* ---- restoring ------------------------------------------------------------------------------- */
 
+void from_backup_plan_load(const struct from_backup *b, struct fleet_host *hosts, size_t count)
+{
+	if (!b->load.source)
+		return;
+	for (const struct fleet_host *h = hosts; h < hosts + count; h++) {
+		const bool can_load = json_is_true(json_object_get(h->facts, "can_load"));
+
+		if (!h->witness &&
+		    !(can_load && load_space_fits(b->load.space, plan_parsed(h->settings))))
+			return;
+	}
+	const uint64_t as_of_ms = backup_load_as_of_ms(&b->load);
+
+	for (struct fleet_host *h = hosts; h < hosts + count; h++)
+		h->load_as_of_ms = h->witness ? 0 : as_of_ms;
+}
+
+static int send_keys(void *load, FILE *out)
+{
+	return backup_load_split(load, out);
+}
+
+int from_backup_load(struct from_backup *b, struct fleet_host *hosts, size_t count,
+		     const char *cluster)
+{
+	return b->load.source ? fleet_load(hosts, count, cluster, send_keys, &b->load)
+			      : CTL_EXIT_OK;
+}
+
 /* Large values fit into a nearly full store only in the order that a restore from a file keeps. */
 static bool needs_spool(const struct from_backup *b, const struct fleet_host *host)
 {
 	const struct config *c = plan_parsed(host->settings);
 	uint64_t bytes = min_u64(c->memory_value_bytes, c->storage_wal_bytes * c->cpu_workers);
 
-	return b->chain.large_count != 0 && bytes < backup_needs_value_bytes(&b->needs) &&
+	return b->load.chain.large_count != 0 && bytes < backup_needs_value_bytes(&b->load.needs) &&
 	       !fleet_is_appliance(host); /* its temporary files are in memory */
 }
 
-/*
- * The node receives the chain as one full backup without corrections. Whatever part of it arrives
- * is therefore final, and --missing completes it.
- */
 static int send_backup(struct from_backup *b, const struct fleet_host *host)
 {
 	const char *spool = needs_spool(b, host) ? "--spool" : NULL, *argv[SSH_ARGV_MAX];
-	int ends[2];
 
-	output_note("%s: restoring the backup", fleet_name(host));
+	output_note("%s: restoring the %s", fleet_name(host),
+		    host->is_applied ? "leases and logs" : "backup");
 	ssh_command(step_program("cairnctl"), host->name,
 		    (const char *[]) { "backups", "restore", "-", "--missing", spool, NULL }, argv);
-	signal(SIGPIPE, SIG_IGN);
-	must(pipe2(ends, O_CLOEXEC) == 0);
-	pid_t pid = process_start(
-		argv, (const int[]) { ends[0], STDERR_FILENO, STDERR_FILENO },
-		(struct process_options) { .death_signal = SIGTERM, .prepare = chosen_export });
-	FILE *out = fdopen(ends[1], "w");
-
-	close(ends[0]);
-	must(out != NULL);
-	int error = backup_chain_join(&b->chain, out);
-
-	fclose(out);
-	int code = pid < 0 ? pid : process_wait(pid);
-
-	if (error && b->chain.path)
-		return fail_chain(&b->chain, error);
-	return code == 0
-		       ? CTL_EXIT_OK
-		       : output_fail(CTL_EXIT_FAILED, ERROR_FROM_BACKUP_INCOMPLETE,
-				     "correct the cause shown above, then run this command again",
-				     "the restore is incomplete, and the cluster refuses clients");
+	return backup_load_finish(&b->load, argv,
+				  "correct the cause shown above, then run this command again");
 }
 
 int from_backup_restore(struct from_backup *b, const struct fleet_host *host, uint64_t wait_ms)
 {
 	const struct waiter waiter = waiter_start(wait_ms, POLL_MS);
 
-	while (b->source) {
+	while (b->load.source) {
 		struct process c = { 0 };
 
 		if (fleet_reports(host, PROBLEM_UNRESTORED))

@@ -6,17 +6,12 @@
 #ifndef CAIRN_MGMT_CAIRNCTL_PROVISION_FROM_BACKUP_H
 #define CAIRN_MGMT_CAIRNCTL_PROVISION_FROM_BACKUP_H
 
-#include "mgmt/backup/file/chain.h"
-#include "mgmt/backup/file/needs.h"
 #include "mgmt/cairnctl/provision/fleet.h"
+#include "mgmt/cli/backup_load.h"
 
 struct from_backup {
-	const char *source; /* NULL without the option */
-	struct backup_chain chain;
-	struct backup_needs needs;
-	json_t *description; /* the response of step_describe; NULL for an unencrypted backup */
+	struct backup_load load; /* its source is NULL without the option */
 	bool has_redis_users;
-	uint64_t versions_above;
 };
 
 /* Fetches and verifies the backup. Takes a zeroed structure. */
@@ -29,6 +24,13 @@ int from_backup_plan(const struct from_backup *b, json_t *settings, struct fleet
 /* Replaces *settings with a copy that has the original listeners and TLS files, for this host. */
 int from_backup_adapt(const struct from_backup *b, const struct fleet_host *host,
 		      json_t **settings);
+
+/* Chooses whether the configured hosts write the backup directly to their logs. */
+void from_backup_plan_load(const struct from_backup *b, struct fleet_host *hosts, size_t count);
+
+/* Formats and starts the nodes whose plan is to write the backup to their logs. */
+int from_backup_load(struct from_backup *b, struct fleet_host *hosts, size_t count,
+		     const char *cluster);
 
 /* Installs the TLS files on hosts that have staged the plan. */
 int from_backup_put_files(const struct from_backup *b, struct fleet_host *hosts, size_t count,
@@ -45,7 +47,7 @@ const char *from_backup_purpose(const struct from_backup *b);
 int from_backup_check(const struct ctl_call *call, struct from_backup *b,
 		      const struct fleet_host *host);
 
-/* Waits for the cluster to form, and restores the backup unless the cluster is already open. */
+/* Waits for the cluster to form, and restores what it lacks unless it is already open. */
 int from_backup_restore(struct from_backup *b, const struct fleet_host *host, uint64_t wait_ms);
 
 #endif

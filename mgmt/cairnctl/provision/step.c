@@ -60,7 +60,7 @@ static json_t *run_as_root(const json_t *request, bool appliance)
 		{ "schedule", step_schedule },	 { "share", step_share },
 		{ "take", step_take },		 { "release", step_release },
 		{ "configure", step_configure }, { "qualify", step_qualify },
-		{ "renew", step_renew },
+		{ "renew", step_renew },	 { STEP_LOAD, step_apply },
 	};
 	static struct step_machine m;
 	const char *name = ask_text(request, "step", "");
@@ -113,10 +113,13 @@ static json_t *run_by_service(const json_t *request)
 
 static json_t *run_by_sudo(const json_t *request)
 {
-	struct process sudo = { .input = pool_dump(request) };
+	const bool has_backup = strcmp(ask_text(request, "step", ""), STEP_LOAD) == 0;
+	const int stdio[] = { has_backup ? STDIN_FILENO : PROCESS_CAPTURE, PROCESS_CAPTURE,
+			      PROCESS_CAPTURE };
+	struct process sudo = { .input = pool_dump(request), .stdio = stdio };
 
-	pool_run(&sudo,
-		 (const char *[]) { "sudo", "-n", step_program("cairnctl"), "provision", NULL });
+	pool_run(&sudo, (const char *[]) { "sudo", "-n", step_program("cairnctl"), "provision",
+					   has_backup ? STEP_LOAD : NULL, NULL });
 	return parse_response(sudo.output,
 			      "log in as root, or as a user who can run sudo without a password",
 			      pool_text("this user is not root: %s", sudo.errors));
@@ -143,9 +146,19 @@ static json_t *run(const struct ctl_call *call, json_t *request)
 	return appliance ? run_by_service(request) : run_by_sudo(request);
 }
 
+/* A backup stays on standard input, and so does its request until this command runs as root. */
+static json_t *read_request(const struct ctl_call *call, int fd)
+{
+	if (call->argument_count > 0 && strcmp(call->argument[0], STEP_LOAD) == 0)
+		return geteuid() == 0 ? json_loadfd(fd, JSON_DISABLE_EOF_CHECK, NULL)
+				      : json_object();
+	const char *text = pool_read(fd);
+
+	return text ? json_loads(text, 0, NULL) : NULL;
+}
+
 int provision_step(const struct ctl_call *call)
 {
-	const char *text;
 	uint32_t unused;
 	json_t *request;
 	int fd;
@@ -156,8 +169,8 @@ int provision_step(const struct ctl_call *call)
 				   "run: cairnctl provision STEP",
 				   "a restricted SSH key must name the step as an argument");
 	fd = user_open("-", &unused);
-	text = fd < 0 || user_is_terminal(STDIN_FILENO) ? NULL : pool_read(fd);
-	request = text ? pool_keep(json_loads(text, 0, NULL)) : NULL;
+	request =
+		fd < 0 || user_is_terminal(STDIN_FILENO) ? NULL : pool_keep(read_request(call, fd));
 	if (!json_is_object(request))
 		return output_fail(CTL_EXIT_USAGE, ERROR_PLAN_INVALID,
 				   "use cairnctl cluster create, node add or node replace",

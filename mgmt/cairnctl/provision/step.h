@@ -22,6 +22,9 @@
 #define STEP_NO_LOGS	"no_logs"    /* has a configuration, but no logs */
 #define STEP_OCCUPIED	"occupied"   /* has no configuration, but logs or a key file */
 
+/* Another name for step_apply, under which a backup follows the request on standard input. */
+#define STEP_LOAD "load"
+
 /* The fixes for a machine that has data. */
 #define STEP_CURE_APPLIANCE                                                                  \
 	"use another machine or, to destroy the data on this one, delete everything with a " \
@@ -56,7 +59,8 @@ struct step_machine {
  * of each physical core), "nics" ("numa" and "queues" by address and interface) and, if there is a
  * configuration, "cluster", "node", "join", "settings" (name to TOML text) and "peers". If there
  * is a key file, it also has that file's "fingerprint" and "encrypt". "unmounted" is a mount point
- * of /etc/fstab that should hold the data directory, but is not mounted.
+ * of /etc/fstab that should hold the data directory, but is not mounted. "can_load" is true if the
+ * machine supports STEP_LOAD, and "load_as_of_ms" exists while its plan awaits that step.
  */
 json_t *step_inspect(struct step_machine *m, const json_t *request);
 
@@ -69,8 +73,9 @@ json_t *step_inspect(struct step_machine *m, const json_t *request);
 json_t *step_probe(struct step_machine *m, const json_t *request);
 
 /*
- * Stores "config", "keys", "join" and "versions_above" without using them. "previous" must be the
- * "cluster" that step_inspect returned, so that two administrators cannot mix their plans.
+ * Stores "config", "keys", "join", "versions_above" and "load_as_of_ms" without using them.
+ * "previous" must be the "cluster" that step_inspect returned, so that two administrators cannot
+ * mix their plans. A plan with "load_as_of_ms" cannot be applied without a backup (STEP_LOAD).
  */
 json_t *step_stage(struct step_machine *m, const json_t *request);
 

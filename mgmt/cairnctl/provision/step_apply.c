@@ -60,14 +60,19 @@ static void remove_file(const char *path)
 		(void)file_sync_parent(path);
 }
 
-static json_t *run(const char *const *argv)
+static json_t *run_with_input(const char *const *argv, int input)
 {
-	struct process c = { 0 };
+	struct process c = { .stdio = (const int[]) { input, PROCESS_CAPTURE, PROCESS_CAPTURE } };
 
 	if (pool_run(&c, argv) == 0)
 		return NULL;
 	return fail(pool_text("%s failed:\n%s%s%s", argv[0], c.output,
 			      c.output[0] && c.errors[0] ? "\n" : "", c.errors));
+}
+
+static json_t *run(const char *const *argv)
+{
+	return run_with_input(argv, PROCESS_CAPTURE);
 }
 
 static json_t *fail_changed(const struct step_machine *m)
@@ -181,6 +186,16 @@ static const char *format_option(const struct step_machine *m)
 	return above != 0 ? pool_text("--versions-above=%" PRIu64, above) : NULL;
 }
 
+static json_t *format_logs(const struct step_machine *m)
+{
+	uint64_t as_of_ms = ask_number(m->staged, "load_as_of_ms");
+	const char *load = as_of_ms != 0 ? pool_text("--load-as-of=%" PRIu64, as_of_ms) : NULL;
+
+	return run_with_input((const char *[]) { step_program("cairnutil"), "format", "--config",
+						 PENDING_CONFIG, format_option(m), load, NULL },
+			      STDIN_FILENO);
+}
+
 static json_t *prepare_package(const struct step_machine *m, bool format)
 {
 	const char *keys = ask_text(m->staged, "keys", NULL);
@@ -199,8 +214,7 @@ static json_t *prepare_package(const struct step_machine *m, bool format)
 		error = run((const char *[]) { step_program("cairnd"), "--config", PENDING_CONFIG,
 					       "--check", NULL });
 	if (!error && format)
-		error = run((const char *[]) { step_program("cairnutil"), "format", "--config",
-					       PENDING_CONFIG, format_option(m), NULL });
+		error = format_logs(m);
 	if (!error && format)
 		error = reserve_pages(&m->config);
 	return error;

@@ -345,6 +345,10 @@ json_t *step_inspect(struct step_machine *m, const json_t *request)
 	json_object_set_new(facts, "supports_io_core", json_boolean(supports_io_core()));
 	json_object_set_new(facts, "has_server", json_boolean(has_server()));
 	json_object_set_new(facts, "has_backup_tools", json_boolean(has_backup_tools()));
+	json_object_set_new(facts, "can_load", json_boolean(!m->appliance));
+	if (strcmp(m->state, STEP_CONFIGURED) != 0)
+		json_object_set(facts, "load_as_of_ms",
+				json_object_get(m->staged, "load_as_of_ms"));
 	if (step_cluster(m)[0])
 		add_configuration(facts, m);
 	return pool_keep(facts);

@@ -1,12 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* salvage_write.c: writes the merged keys and the membership state to a new log. */
 #include <errno.h>
-#include <stdlib.h>
 
+#include "mgmt/cairnutil/salvage/log_writer.h"
 #include "mgmt/cairnutil/salvage/salvage_priv.h"
 #include "replication/core/transfer/pieces.h"
 #include "replication/core/wire/raft_wire.h"
-#include "storage/wal.h"
 
 /*
  * Clients use versions as fencing tokens, so the versions of lost writes must not be issued again.
@@ -14,40 +13,14 @@
  */
 #define VERSION_JUMP (1ull << 40)
 
-static const struct wal_config wal_config = { .batch_bytes_max = BLOCKDEV_TRANSFER_MAX,
-					      .batches_in_flight_max = 1 };
-
 struct writer {
 	const struct salvage *salvage;
-	struct blockdev *dev;
-	struct wal *wal;
-	int error; /* the first one; nothing is written after it */
+	struct log_writer log;
 };
-
-static void flush(struct writer *w)
-{
-	while (w->error == 0 && wal_busy(w->wal)) {
-		w->error = wal_flush(w->wal, 0);
-		if (w->error != 0)
-			return;
-		blockdev_wait(w->dev);
-		(void)wal_poll(w->wal);
-		w->error = wal_failed(w->wal);
-	}
-}
 
 static void append(struct writer *w, const struct record *record)
 {
-	if (!wal_can_append(w->wal, 1))
-		flush(w);
-	if (w->error == 0 && !wal_can_append(w->wal, 1)) {
-		if (wal_can_begin(w->wal, wal_first(w->wal)))
-			wal_begin(w->wal, wal_first(w->wal));
-		else
-			w->error = -ENOSPC;
-	}
-	if (w->error == 0)
-		(void)wal_append(w->wal, record);
+	log_writer_append(&w->log, record);
 }
 
 static void copy_record(struct writer *w, const struct salvage_source *source, uint64_t offset)
@@ -60,7 +33,7 @@ static void copy_record(struct writer *w, const struct salvage_source *source, u
 	if (record_decode(data, sizeof(data), &at, &record) == RECORD_OK)
 		append(w, &record);
 	else
-		w->error = -EIO;
+		w->log.error = -EIO;
 }
 
 static void write_large_value(struct writer *w, uint16_t shard, const struct reference *r)
@@ -69,7 +42,7 @@ static void write_large_value(struct writer *w, uint16_t shard, const struct ref
 	struct record record;
 
 	if (!salvage_values_read(w->salvage, r, value)) {
-		w->error = -EIO;
+		w->log.error = -EIO;
 		return;
 	}
 	for (uint32_t i = 0; i < pieces_of(r->bytes); i++) {
@@ -120,13 +93,10 @@ static void write_snapshot(struct writer *w, uint16_t shard, uint64_t index,
 			     .data = data,
 			     .bytes = RAFT_CONF_BYTES + state_bytes } },
 	};
-	struct record record;
 
 	raft_conf_encode(data, &conf);
-	for (size_t i = 0; i < ARRAY_LEN(raft); i++) {
-		record_of_raft(&record, shard, &raft[i]);
-		append(w, &record);
-	}
+	for (size_t i = 0; i < ARRAY_LEN(raft); i++)
+		log_writer_append_raft(&w->log, shard, &raft[i]);
 }
 
 static void write_shard_state(struct writer *w, uint16_t shard)
@@ -155,7 +125,7 @@ static void write_records(struct writer *w, const struct superblock *sb)
 	const struct salvage *s = w->salvage;
 	struct membership_state state = s->view.state;
 
-	for (const struct salvage_row *row = s->keys.first; row && w->error == 0; row = row->next) {
+	for (const struct salvage_row *row = s->keys.first; row && !w->log.error; row = row->next) {
 		const struct salvage_key *key = row->item;
 
 		if (key->chosen && key->chosen->replica->shard % sb->stream_count == sb->stream)
@@ -168,7 +138,6 @@ static void write_records(struct writer *w, const struct superblock *sb)
 		state.asked_id = 0; /* the cluster ID here would mark the recovery as finished */
 		write_snapshot(w, RECORD_SHARD_VIEW, s->view.index, &state);
 	}
-	flush(w);
 }
 
 uint64_t salvage_bytes(const struct salvage *s, uint16_t stream)
@@ -180,10 +149,9 @@ uint64_t salvage_bytes(const struct salvage *s, uint16_t stream)
 	return bytes;
 }
 
-static int format(const struct salvage *s, struct blockdev *dev, struct superblock *sb)
+static int format(struct blockdev *dev, struct superblock *sb)
 {
 	_Alignas(BLOCK_BYTES) uint8_t scratch[BLOCK_BYTES];
-	int rc;
 
 	sb->device_bytes = blockdev_bytes(dev);
 	sb->segment_bytes = 0;
@@ -191,31 +159,22 @@ static int format(const struct salvage *s, struct blockdev *dev, struct superblo
 	sb->fingerprint = superblock_shape(sb);
 	sb->flags |= SUPERBLOCK_JOINING;
 	sb->features &= ~(FEATURE_BEGUN | FEATURE_EVIDENCE);
-	rc = superblock_format(dev, scratch, sb);
-	if (rc == 0)
-		rc = superblock_read(dev, scratch, sb);
-	return rc == 0 ? superblock_advance(dev, scratch, sb, s->own.incarnation + 1) : rc;
+	return superblock_format(dev, scratch, sb);
 }
 
 int salvage_write(const struct salvage *s, uint16_t stream, struct blockdev *dev, uint64_t disk_id)
 {
-	void *memory = aligned_alloc(BLOCK_BYTES, round_up(wal_size(&wal_config), BLOCK_BYTES));
-	struct writer w = { .salvage = s, .dev = dev };
+	struct writer w = { .salvage = s };
 	struct superblock sb = s->own;
-	struct record none;
-	uint64_t offset;
 
 	sb.features |= superblock_version_features(s->view.state.version);
 	sb.stream = stream;
 	sb.disk_id = disk_id;
-	w.error = memory ? format(s, dev, &sb) : -ENOMEM;
-	if (w.error == 0) {
-		w.wal = wal_init(memory, &wal_config, dev, &sb);
-		w.error = wal_recover_next(w.wal, &none, &offset);
-		must(w.error <= 0);
-	}
-	if (w.error == 0)
-		write_records(&w, &sb);
-	free(memory);
-	return w.error;
+	int rc = format(dev, &sb);
+
+	if (rc != 0)
+		return rc;
+	log_writer_open(&w.log, dev, s->own.incarnation + 1);
+	write_records(&w, &sb);
+	return log_writer_close(&w.log);
 }

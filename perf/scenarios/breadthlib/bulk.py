@@ -34,9 +34,10 @@ STEPS: dict[str, Step] = {
     "join / full synchronization": lambda system: system.join(),
     "FLUSHDB": lambda system: system.flush(),
     "restore / loading three servers": lambda system: system.restore(),
+    "online restore / loading three servers": lambda system: system.restore_online(),
     "import from Redis / synchronizing three servers": lambda system: system.import_server(),
 }
-IMPORT, BACKUP, RESTORE = "import a file", "backup / SAVE", "restore / loading three servers"
+IMPORT, BACKUP = "import a file", "backup / SAVE"
 
 
 @dataclass(frozen=True)
@@ -74,7 +75,7 @@ def write_data(work: Workspace, keys: int, value_bytes: int) -> Data:
 
 def take_turn(start: Callable[[], System], wanted: dict[str, Result]) -> None:
     """After a failure the data is unknown, so the remaining steps fail too."""
-    needed = {IMPORT, *wanted, *([BACKUP] if RESTORE in wanted else [])}
+    needed = {IMPORT, *wanted, *([BACKUP] if any("restore" in step for step in wanted) else [])}
     remaining = [step for step in STEPS if step in needed]
     try:
         with contextlib.closing(start()) as system:

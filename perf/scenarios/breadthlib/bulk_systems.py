@@ -18,12 +18,14 @@ from pathlib import Path
 import scale
 from benchlib.servers import Redis
 from benchlib.workspace import Failed, Workspace, run
+from breadthlib.cases import MIB
 from breadthlib.results import CAIRN
 from breadthlib.stand import TIMEOUT_SECS, Client, Refused, call, replicas, start_peer
 from scale import timed
 
 HOLD_DOWN_SECS = 2.5  # a node that restarts sooner must wait before it rejoins
 LAB_KEYS_MIN = 10_000
+RESTORE_LOG_MIB_MIN = 16
 
 
 @dataclass
@@ -145,16 +147,21 @@ class System(abc.ABC):
     @abc.abstractmethod
     def restore(self) -> float: ...
     @abc.abstractmethod
+    def restore_online(self) -> float: ...
+    @abc.abstractmethod
     def import_server(self) -> float: ...
 
 
 class CairnSystem(System):
     name = CAIRN
 
-    def start(self, *options: str) -> None:
+    def capacity(self) -> int:
         """A lab is sized for keys with values of the usual length."""
-        capacity = self.data.keys * max(1, self.data.value_bytes // scale.VALUE_BYTES)
-        self.lab = scale.Lab(self.work, self.args.engine, max(capacity, LAB_KEYS_MIN),
+        keys = self.data.keys * max(1, self.data.value_bytes // scale.VALUE_BYTES)
+        return max(keys, LAB_KEYS_MIN)
+
+    def start(self, *options: str) -> None:
+        self.lab = scale.Lab(self.work, self.args.engine, self.capacity(),
                              "--reads", self.args.reads, *options)
         self.lab.keys, self.address = self.data.keys, self.lab.gateways[0]
         self.cairnctl = f"{self.lab.build}/mgmt/cairnctl"
@@ -207,6 +214,15 @@ class CairnSystem(System):
         return self.lab.join()
 
     def restore(self) -> float:
+        """Like `cluster create --from-backup`, this includes creating the log files and starting
+        the nodes. The logs are sized for the data, without the usual minimum."""
+        log_mib = max(self.capacity() * scale.LOG_BYTES_PER_KEY // MIB, RESTORE_LOG_MIB_MIN)
+        self.stop()
+        self.keys = self.data.keys
+        return timed(lambda: self.start("--from-backup", self.backup,
+                                        "--wal-bytes", f"{log_mib}MiB"))
+
+    def restore_online(self) -> float:
         self.stop()
         self.start("--for-backup", self.backup)
         self.keys = self.data.keys
@@ -311,6 +327,9 @@ class PeerSystem(System):
         self.redis.stop()
         self.keys = self.data.keys
         return timed(copy_and_load)
+
+    def restore_online(self) -> float:
+        return self.restore()
 
     def import_server(self) -> float:
         with self.source() as address:
