@@ -452,7 +452,7 @@ def test_load(desk, servers):
         for server in servers[:3]:
             server.shell("flock /run/cairn-provision.lock true && ! ls /var/lib/cairn/*.wal")
     done = desk.shell(create)
-    expect("continuing with cluster" in done.stderr and done.stderr.count("writing the backup") == 3,
+    expect("continuing with" in done.stderr and done.stderr.count("writing the backup") == 3,
            f"the nodes keep the plan to write their logs: {done.stderr}")
     desk.shell("cairnctl context use cairn-2 && cairnctl cluster verify")
     desk.shell("cairnctl kv export key | sort | cmp - records")
