@@ -64,7 +64,7 @@ static uint32_t serve_walks(struct worker *w, uint32_t budget, bool is_idle)
 		did++;
 	}
 	if (scan_index_backlog(s) != 0) {
-		scan_index_poll(s, is_idle && did == 0 && !w->log.ring.active);
+		did += scan_index_poll(s, is_idle && did == 0 && !w->log.ring.active);
 		worker_lap(w, LOOP_SCAN);
 	}
 	return did;

@@ -52,6 +52,7 @@ struct scans {
 	uint64_t retry_ns;  /* until then, a request that has waited in vain may return */
 	uint64_t eager_ns;  /* until then, short-lived keys are linked like others */
 	uint64_t recall_ns; /* when to link the deferred entries; see scan_index_backlog */
+	uint64_t grown_ns;  /* when the backlog was last found to have grown */
 	uint32_t backlog;   /* after the last linking */
 	struct scan_request request[SCANS_PARKED_MAX + 1]; /* the last is never parked */
 };
@@ -73,8 +74,12 @@ uint32_t scan_index_backlog(const struct shards *s);
 /* Reports that a request has stopped waiting, so that the index is complete for the next one. */
 void scan_index_missed(struct shards *s);
 
-/* Call at the end of a poll iteration if the index has a backlog. */
-void scan_index_poll(struct shards *s, bool idle);
+/*
+ * Call at the end of a poll iteration if the index has a backlog. Returns whether the iteration
+ * counts as work, without which a worker sleeps between iterations. While clients create keys and
+ * no request waits, it does not, so that linking leaves a shared CPU to the writes.
+ */
+bool scan_index_poll(struct shards *s, bool idle);
 
 /* Returns whether the worker should poll again instead of sleeping. */
 bool scan_index_is_due(const struct shards *s);

@@ -3,10 +3,12 @@
 #include "dataplane/log/integrity.h"
 #include "dataplane/shards/shards.h"
 #include "replication/core/hidden.h"
+#include "replication/core/time_units.h"
 #include "replication/replica_storage.h"
 
 #define IDLE_LINKS 4u		   /* about 4 us if every path misses the cache */
 #define RETRY_NS   100000000ull	   /* longer than a client's pause after BUSY */
+#define QUIET_NS   (10 * NSEC_PER_MSEC) /* without a new key, after which linking is urgent */
 #define SHORT_MS   10000	   /* a key with less time to live is deferred */
 #define EAGER_NS   600000000000ull /* unless a request has needed such keys this recently */
 #define RECALL_NS  300000000000ull /* limits the deferral of keys whose TTL was extended */
@@ -51,6 +53,8 @@ static void link_entries(struct shards *s, uint32_t max)
 
 	if (s->base->config.scan_keys != 0)
 		max = min_u32(max, s->base->config.scan_keys);
+	if (growth_of(scans) != 0)
+		scans->grown_ns = s->base->now_ns;
 	if (s->base->now_ns < scans->wanted_ns)
 		max += growth_of(scans);
 	if (scans->order->deferred == 0)
@@ -96,10 +100,14 @@ static bool has_joined(const struct shards *s)
 	       replica_serves_ranges(s->base->own[0]);
 }
 
-void scan_index_poll(struct shards *s, bool idle)
+bool scan_index_poll(struct shards *s, bool idle)
 {
-	if (s->base->now_ns < s->scans.wanted_ns || (idle && has_joined(s)))
-		link_entries(s, IDLE_LINKS);
+	const bool is_wanted = s->base->now_ns < s->scans.wanted_ns;
+
+	if (!is_wanted && !(idle && has_joined(s)))
+		return false;
+	link_entries(s, IDLE_LINKS);
+	return is_wanted || s->base->now_ns >= s->scans.grown_ns + QUIET_NS;
 }
 
 bool scan_index_is_due(const struct shards *s)
