@@ -19,7 +19,7 @@
 	OPTIONS_NODES, \
 	{"record", "FILE", "append the operations to a history, for testing Cairn itself", 0}
 #define OPTIONS_PIPE \
-	{"window", "N", "operations in flight, 1 to 1024 (default 512)", 0}, \
+	{"window", "N", "operations in flight, 1 to 1024 (default 1024)", 0}, \
 	{"patience", "TIME", "time limit per record, including retries (default 30s)", 0}
 
 #define OPTION_SOCKET {"socket", "PATH", "control socket of one cairnd (CAIRN_SOCKET)", 's'}
@@ -455,7 +455,7 @@ static const struct ctl_option options_restore[] = {
 	{"missing", NULL, "restore only keys that do not exist in the cluster", 0},
 	{"force", NULL, "overwrite existing keys; keys not in the backup are kept", 0},
 	{"spool", NULL, "copy a pipe to TMPDIR first, and restore it like a file", 0},
-	{"window", "N", "operations in flight, 1 to 1024 (default 256)", 0},
+	{"window", "N", "operations in flight, 1 to 1024 (default 1024)", 0},
 	OPTION_PATIENCE,
 	{0},
 };

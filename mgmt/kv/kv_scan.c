@@ -91,7 +91,9 @@ enum cairn_status kv_scan_count(struct cairn *client, uint64_t patience_ns,
 bool kv_scan_record(const struct cairn_scan *scan, const struct cairn_found *found,
 		    struct kv_record *ret)
 {
-	if (direct_scan_is_complete(scan))
-		return kv_record_set_known(ret, found->key, found->value, found->version);
+	uint64_t ttl_ms;
+
+	if (direct_scan_is_complete(scan, &ttl_ms))
+		return kv_record_set_known(ret, found, ttl_ms * NSEC_PER_MSEC);
 	return kv_record_set(ret, 0, found->key, (struct cairn_bytes) { 0 });
 }

@@ -393,7 +393,7 @@ def make_chain(desk):
     desk.shell(f"cairnctl cluster create root@node3 {TIMERS} --set memory.value_bytes=48MiB")
     desk.shell("{ seq 3000 | sed 's/.*/key&\\tvalue&/'; for i in $(seq 170); do "
                "printf 'key-large%s\\t%0200000d\\n' $i $i; done; } | sort > records")
-    desk.shell("mkdir chain && head -n 1500 records | cairnctl kv import - && "
+    desk.shell("rm -rf chain && mkdir chain && head -n 1500 records | cairnctl kv import - && "
                "cairnctl backups export chain/old --rate 0 && cairnctl kv import records && "
                "cairnctl log append orders first second && "
                "cairnctl backups export chain/new --since chain/old --rate 0")

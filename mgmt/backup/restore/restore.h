@@ -12,7 +12,7 @@
 #include "mgmt/backup/file/progress.h"
 #include "mgmt/backup/restore/restore_preview.h"
 
-#define RESTORE_WINDOW 256u
+#define RESTORE_WINDOW 1024u
 
 struct restore_options {
 	/* Connected, and with its window and patience. Its feedback receives all reports. */

@@ -20,8 +20,7 @@
  * The bounds omit the prefix, and are empty if absent. The response is that of a scan followed by
  * a u8 that is 1 at the end of the range. It travels in WIRE_VALUES messages (get_many.h). A node
  * without a read lease responds with a cursor instead, with which the client repeats the request.
- * BUSY means that the index is incomplete. An item with a value may have the position
- * SCAN_PERMANENT.
+ * BUSY means that the index is incomplete. An item with a value has its TTL as its position.
  */
 #ifndef CAIRN_REPLICATION_CORE_WIRE_RANGE_H
 #define CAIRN_REPLICATION_CORE_WIRE_RANGE_H

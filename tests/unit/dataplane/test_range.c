@@ -274,6 +274,20 @@ static void requests_wait_for_the_index(void **state)
 	assert_int_equal(scan("k", WIRE_BY_KEY), 100);
 }
 
+/* A worker that reported no work slept after every few keys, so a listing waited for seconds. */
+static void linking_counts_as_work_once_writes_end(void **state)
+{
+	struct worker *w = rig.node[0].worker;
+
+	(void)state;
+	update(WIRE_PUT, "l", 0, 900);
+	unlink_all();
+	assert_false(scan_index_poll(&w->shards, true));
+	rig.now_ns += 20000000;
+	while (index_of_node_0()->backlog != 0)
+		assert_int_not_equal(worker_poll(w, rig.now_ns), 0);
+}
+
 static void put_expiring(const char *key, uint64_t ttl_ms)
 {
 	const struct edit edit = { .change = EDIT_PUT,
@@ -303,6 +317,24 @@ static void short_lived_keys_are_linked_only_on_demand(void **state)
 	assert_int_equal(index_of_node_0()->deferred, 0);
 	open_range("k", true);
 	expect_keys(103, 0, RIG_NODES);
+}
+
+static void pages_have_the_ttls_of_their_values(void **state)
+{
+	struct scan_item item[3];
+
+	(void)state;
+	put_expiring("{t}0", 60000);
+	put_expiring("{t}1", 1ull << 33);
+	update(WIRE_PUT, "{t}2", 0, 1);
+	open_range("{t}", false);
+	while (!lanes[0].has_head)
+		assert_int_equal(request_page(0), STATUS_OK);
+	for (size_t i = 0; i < ARRAY_LEN(item); i++)
+		assert_true(client_range_take(&merge, &item[i]) && item[i].value);
+	assert_in_range(item[0].place, 59000, 60000);
+	assert_int_equal(item[1].place, SCAN_TTL_UNKNOWN);
+	assert_int_equal(item[2].place, SCAN_PERMANENT);
 }
 
 static void deferral_ends_without_a_request(void **state)
@@ -408,7 +440,9 @@ int main(void)
 		HERMES(every_page_needs_a_lease),
 		HERMES(a_write_in_flight_is_unsure),
 		BOTH(requests_wait_for_the_index),
+		BOTH(linking_counts_as_work_once_writes_end),
 		BOTH(short_lived_keys_are_linked_only_on_demand),
+		BOTH(pages_have_the_ttls_of_their_values),
 		HERMES(deferral_ends_without_a_request),
 		BOTH(a_parked_request_keeps_a_key),
 		HERMES(empty_pages_make_progress),

@@ -163,9 +163,10 @@ int cairn_range_skip(struct cairn_scan *range, struct cairn_bytes *ret_key)
 	return 0;
 }
 
-bool direct_scan_is_complete(const struct cairn_scan *scan)
+bool direct_scan_is_complete(const struct cairn_scan *scan, uint64_t *ret_ttl_ms)
 {
 	(void)scan;
+	*ret_ttl_ms = 0;
 	return false;
 }
 
@@ -259,8 +260,11 @@ static bool next(void *user, struct kv_record *record)
 	if (draw(100) < f->known_percent) {
 		const struct cairn_bytes text = { key, sizeof(key) };
 
-		assert_true(kv_record_set_known(record, text, text,
-						(struct cairn_version) { .number = f->given }));
+		const struct cairn_found found = { .key = text,
+						   .value = text,
+						   .version.number = f->given };
+
+		assert_true(kv_record_set_known(record, &found, f->given));
 		record->line = ++f->given;
 		return true;
 	}
@@ -283,7 +287,7 @@ static bool done(void *user, const struct kv_record *record, const struct cairn_
 	assert_true(!f->pipe->ordered || i == f->reported_count);
 	f->reported_count++;
 	if (record->is_known) {
-		assert_true(result->status == CAIRN_OK && result->number == 0);
+		assert_true(result->status == CAIRN_OK && result->number == i);
 		assert_int_equal(result->version.number, i);
 		assert_string_equal(value.data, record->key);
 	} else if (f->pipe->kind == CAIRN_GET && result->status == CAIRN_OK && value.bytes > 0) {
