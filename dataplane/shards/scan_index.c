@@ -6,12 +6,12 @@
 #include "replication/core/time_units.h"
 #include "replication/replica_storage.h"
 
-#define IDLE_LINKS 4u		   /* about 4 us if every path misses the cache */
-#define RETRY_NS   100000000ull	   /* longer than a client's pause after BUSY */
+#define IDLE_LINKS 4u			/* about 4 us if every path misses the cache */
+#define RETRY_NS   100000000ull		/* longer than a client's pause after BUSY */
 #define QUIET_NS   (10 * NSEC_PER_MSEC) /* without a new key, after which linking is urgent */
-#define SHORT_MS   10000	   /* a key with less time to live is deferred */
-#define EAGER_NS   600000000000ull /* unless a request has needed such keys this recently */
-#define RECALL_NS  300000000000ull /* limits the deferral of keys whose TTL was extended */
+#define SHORT_MS   10000		/* a key with less time to live is deferred */
+#define EAGER_NS   600000000000ull	/* unless a request has needed such keys this recently */
+#define RECALL_NS  300000000000ull	/* limits the deferral of keys whose TTL was extended */
 
 void scan_index_check(const struct shards *s)
 {

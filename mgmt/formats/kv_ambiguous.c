@@ -260,6 +260,7 @@ bool kv_ambiguous_record(struct cairn_bytes key, struct cairn_bytes value)
 		return true;
 	if (foreign_file(key) || foreign_is_binary(key))
 		return true;
-	cells(&d, value, 1);
+	if (value.bytes > 0 && memchr(value.data, '"', value.bytes))
+		cells(&d, value, 1);
 	return p[0] == '"' || d.quoted || d.cell == KV_CELL_QUOTED;
 }

@@ -63,9 +63,10 @@ int kv_list(const struct ctl_call *call)
 	int rc = kv_range_parse(call, call->argument[0], &range);
 
 	if (!rc)
-		rc = kv_connect(call, 64, &target);
+		rc = kv_connect(call, KV_PIPE_OPERATIONS(64), &target);
 	if (rc)
 		return rc;
+	kv_print_enlarge_buffer();
 	scan = kv_range_open(target.client, &range);
 	while ((status = kv_scan_next(scan, 0, &found)) == CAIRN_OK && !output_broken())
 		print_key(call, found);

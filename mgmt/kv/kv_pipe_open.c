@@ -25,7 +25,7 @@ int kv_pipe_options(struct kv_pipe *pipe, const struct ctl_call *call)
 
 int kv_pipe_connect(struct kv_pipe *pipe, const struct ctl_call *call)
 {
-	int rc = kv_connect(call, pipe->window + 8, &pipe->target);
+	int rc = kv_connect(call, KV_PIPE_OPERATIONS(pipe->window), &pipe->target);
 
 	pipe->attempt_ns = pipe->target.timeout_ns;
 	return rc;

@@ -25,6 +25,14 @@ static bool needs_escapes(const FILE *out, struct cairn_bytes key, struct cairn_
 	return kv_ambiguous_record(key, value);
 }
 
+void kv_print_enlarge_buffer(void)
+{
+	static char buffer[64 << 10];
+
+	if (!is_terminal(stdout) && !user_is_remote())
+		setvbuf(stdout, buffer, _IOFBF, sizeof(buffer));
+}
+
 void kv_print_record(FILE *out, struct cairn_bytes key, struct cairn_bytes value,
 		     const struct cairn_version *version)
 {

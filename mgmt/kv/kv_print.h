@@ -24,4 +24,7 @@ void kv_print_value(struct cairn_bytes value);
 /* Print an object as one line, and release it. */
 void kv_print_json(json_t *object);
 
+/* Saves system calls in a command that prints many records. Call it before the first output. */
+void kv_print_enlarge_buffer(void);
+
 #endif

@@ -70,5 +70,6 @@ struct cairn_scan *kv_range_open(struct cairn *client, const struct kv_range *ra
 	if (range->needs_order ? cairn_range_open(client, &range->options, &scan)
 			       : direct_listing_open(client, range->options.prefix, false, &scan))
 		output_no_memory();
+	direct_scan_read_ahead(scan);
 	return scan;
 }

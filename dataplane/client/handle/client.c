@@ -627,23 +627,44 @@ static void prefer(struct cairn *c)
 		c->current = next_server(c, c->current);
 }
 
-/* take: the next result of the core; *ret_slot says whose. false: none is there. */
-static bool take(struct cairn *c, struct cairn_result *result, uint32_t *ret_slot)
+/* Frees the slot of c->completion, and returns its index. */
+static uint32_t end_operation(struct cairn *c, struct cairn_result *result)
 {
-	struct slot *s;
+	struct slot *s = &c->slots[c->completion.tag];
 
-	if (!client_core_complete(c->core, &c->completion))
-		return false;
-	s = &c->slots[c->completion.tag];
 	if (s->any && !c->completion.to_leader)
 		prefer(c);
 	result_fill(c, result, s, &c->completion);
 	free(s->copy);
 	s->copy = NULL;
-	*ret_slot = (uint32_t)(s - c->slots);
 	s->next = c->slot_free;
-	c->slot_free = *ret_slot;
-	return true;
+	c->slot_free = (uint32_t)(s - c->slots);
+	return c->slot_free;
+}
+
+static __attribute__((noinline)) void end_detached(struct cairn *c, struct detached *d)
+{
+	(void)end_operation(c, &d->result);
+	d->is_done = true;
+	d->to_leader = c->completion.to_leader;
+	d->server = c->completion.server;
+	d->done_ns = client_clock_ns();
+	c->open--;
+}
+
+/* Takes the core's next result that is not detached, and its slot. Returns false without one. */
+static bool take(struct cairn *c, struct cairn_result *result, uint32_t *ret_slot)
+{
+	while (client_core_complete(c->core, &c->completion)) {
+		struct detached *d = c->slots[c->completion.tag].detached;
+
+		if (!d) {
+			*ret_slot = end_operation(c, result);
+			return true;
+		}
+		end_detached(c, d);
+	}
+	return false;
 }
 
 /* result_copy: without the bytes of the value that are not there. */
@@ -835,6 +856,32 @@ void client_collect(struct cairn *c, const uint32_t *slots, uint32_t count,
 			return;
 		(void)datagrams_wait(c, UINT64_MAX);
 		go_on(c);
+	}
+}
+
+void client_begin_detached(struct cairn *c, struct client_op *op, struct detached *d)
+{
+	d->is_done = false;
+	c->slots[client_begin(c, op, 0, CAIRN_GET)].detached = d;
+}
+
+void client_send(struct cairn *c)
+{
+	c->now_ns = client_clock_ns();
+	go_on(c);
+}
+
+/* Reads the socket before any timer runs, because the response may have arrived long ago. */
+void client_await(struct cairn *c, const struct detached *d)
+{
+	struct cairn_result result;
+	uint32_t slot;
+
+	for (uint64_t timeout_ns = 0; !d->is_done; timeout_ns = UINT64_MAX) {
+		(void)datagrams_wait(c, timeout_ns);
+		go_on(c);
+		while (take(c, &result, &slot))
+			client_keep(c, &result);
 	}
 }
 

@@ -158,8 +158,8 @@ static int take_here(struct seal *s, struct production *p)
 					    .at_cut = describe,
 					    .context = p };
 	struct kv_target watch = { 0 };
-	int rc = backup_origin_connect(options->origin, take.window + 8, false, &take.target,
-				       &p->feedback);
+	int rc = backup_origin_connect(options->origin, KV_PIPE_OPERATIONS(take.window), false,
+				       &take.target, &p->feedback);
 
 	if (!rc)
 		rc = backup_origin_connect(options->origin, BACKUP_TAKE_WATCH_OPS, false, &watch,
