@@ -1,28 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* kv_list.c: `cairnctl kv list` and `cairnctl kv count`. */
-#include <errno.h>
-#include <string.h>
-
 #include "mgmt/common/error_id.h"
 #include "mgmt/kv/kv_pipe.h"
 #include "mgmt/kv/kv_print.h"
 #include "mgmt/kv/kv_scan.h"
-
-int kv_scan_open(const struct kv_target *target, const char *prefix, struct cairn_scan **ret_scan)
-{
-	struct cairn_scan_options options = { 0 };
-	int rc = kv_key(prefix, &options.prefix);
-
-	if (rc)
-		return rc;
-	rc = cairn_scan_open(target->client, &options, ret_scan);
-	if (rc == -EINVAL)
-		return output_fail(CTL_EXIT_USAGE, ERROR_TOO_LARGE, "make it shorter",
-				   "the prefix has %zu bytes; the maximum is %u",
-				   options.prefix.bytes, CAIRN_KEY_BYTES_MAX);
-	return rc ? output_fail(CTL_EXIT_FAILED, ERROR_OUT_OF_MEMORY, NULL, "%s", strerror(-rc))
-		  : CTL_EXIT_OK;
-}
 
 int kv_scan_report(struct feedback *o, enum cairn_status status)
 {

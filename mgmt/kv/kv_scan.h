@@ -5,9 +5,6 @@
 
 #include "mgmt/kv/kv.h"
 
-/* A NULL prefix selects all keys. Prints any error and returns an exit code. */
-int kv_scan_open(const struct kv_target *target, const char *prefix, struct cairn_scan **ret_scan);
-
 /* The keys that a command selects. `options` points into `keys`. */
 struct kv_range {
 	struct cairn_range_options options;

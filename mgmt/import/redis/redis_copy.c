@@ -5,6 +5,7 @@
 #include <inttypes.h>
 #include <unistd.h>
 
+#include "dataplane/client/handle/direct.h"
 #include "mgmt/cli/user.h"
 #include "mgmt/common/error_id.h"
 #include "mgmt/formats/kv_text.h"
@@ -395,8 +396,9 @@ static bool scan_cluster(struct redis_copy *c, enum cairn_kind kind)
 	t->pipe.user = c;
 	t->pipe.next = extra_next;
 	t->pipe.done = kind == CAIRN_DEL_VERSION ? prune_done : extra_done;
-	t->rc = kv_scan_open(&t->pipe.target, NULL, &c->scan);
-	bool ok = !t->rc && redis_target_run(t, kind);
+	c->scan = kv_range_open(t->pipe.target.client, &(struct kv_range) { 0 });
+	direct_listing_in_any_order(c->scan);
+	bool ok = redis_target_run(t, kind);
 
 	cairn_scan_close(c->scan);
 	c->scan = NULL;

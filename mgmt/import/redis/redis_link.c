@@ -114,13 +114,6 @@ static void flush(struct redis_link *l)
 	l->output.bytes = 0;
 }
 
-static void queue(struct redis_link *l, char *command, long long bytes)
-{
-	must(bytes > 0);
-	buffer_add(&l->output, (struct text) { (const uint8_t *)command, (size_t)bytes });
-	redisFreeCommand(command);
-}
-
 void redis_link_send(struct redis_link *l, const char *format, ...)
 {
 	char *command = NULL;
@@ -130,15 +123,34 @@ void redis_link_send(struct redis_link *l, const char *format, ...)
 	int bytes = redisvFormatCommand(&command, format, arguments);
 
 	va_end(arguments);
-	queue(l, command, bytes);
+	must(bytes > 0);
+	buffer_add(&l->output, (struct text) { (const uint8_t *)command, (size_t)bytes });
+	redisFreeCommand(command);
 }
 
+/* Queues a RESP header, such as "$5\r\n". */
+static void queue_length(struct redis_link *l, char type, size_t length)
+{
+	uint8_t line[sizeof("$18446744073709551615\r\n")], *end = line + sizeof(line), *at = end;
+
+	*--at = '\n';
+	*--at = '\r';
+	do
+		*--at = (uint8_t)('0' + length % 10);
+	while ((length /= 10) != 0);
+	*--at = (uint8_t)type;
+	buffer_add(&l->output, (struct text) { at, (size_t)(end - at) });
+}
+
+/* An import sends several commands for each key, and hiredis allocates memory for each word. */
 void redis_link_send_words(struct redis_link *l, int count, const char **words, const size_t *bytes)
 {
-	char *command = NULL;
-	long long total = redisFormatCommandArgv(&command, count, words, bytes);
-
-	queue(l, command, total);
+	queue_length(l, '*', (size_t)count);
+	for (int i = 0; i < count; i++) {
+		queue_length(l, '$', bytes[i]);
+		buffer_add(&l->output, (struct text) { (const uint8_t *)words[i], bytes[i] });
+		buffer_add(&l->output, text_of("\r\n"));
+	}
 }
 
 size_t redis_link_try_receive(struct redis_link *l, void *data, size_t max)

@@ -25,9 +25,16 @@ struct step {
 	bool (*take)(struct redis_scan *s, struct redis_entry *e, const redisReply *r);
 };
 
+static void send_with_key(struct redis_link *l, const char *command, const struct redis_entry *e)
+{
+	redis_link_send_words(l, 2,
+			      (const char *[]) { command, (const char *)buffer_text(&e->key).data },
+			      (const size_t[]) { strlen(command), e->key.bytes });
+}
+
 static void send_type(struct redis_link *l, const struct redis_entry *e)
 {
-	redis_link_send(l, "TYPE %b", e->key.data, e->key.bytes);
+	send_with_key(l, "TYPE", e);
 }
 
 static bool take_type(struct redis_scan *s, struct redis_entry *e, const redisReply *r)
@@ -48,8 +55,7 @@ static bool take_type(struct redis_scan *s, struct redis_entry *e, const redisRe
 
 static void send_length(struct redis_link *l, const struct redis_entry *e)
 {
-	redis_link_send(l, e->type == ITEM_HASH ? "HLEN %b" : "STRLEN %b", e->key.data,
-			e->key.bytes);
+	send_with_key(l, e->type == ITEM_HASH ? "HLEN" : "STRLEN", e);
 }
 
 static bool take_length(struct redis_scan *s, struct redis_entry *e, const redisReply *r)
@@ -83,8 +89,7 @@ static bool take_memory(struct redis_scan *s, struct redis_entry *e, const redis
 
 static void send_value(struct redis_link *l, const struct redis_entry *e)
 {
-	redis_link_send(l, e->type == ITEM_HASH ? "HGETALL %b" : "GET %b", e->key.data,
-			e->key.bytes);
+	send_with_key(l, e->type == ITEM_HASH ? "HGETALL" : "GET", e);
 }
 
 static bool is_string_array(const redisReply *r)
@@ -153,7 +158,7 @@ static bool take_field_ttls(struct redis_scan *s, struct redis_entry *e, const r
 
 static void send_ttl(struct redis_link *l, const struct redis_entry *e)
 {
-	redis_link_send(l, "PTTL %b", e->key.data, e->key.bytes);
+	send_with_key(l, "PTTL", e);
 }
 
 static bool take_ttl(struct redis_scan *s, struct redis_entry *e, const redisReply *r)
