@@ -207,7 +207,7 @@ static void test_scan(void **state)
 		{ HASH FIELDS "-NOPERM\r\n", REDIS_DENIED },
 		{ PAGE "+ReJSON-RL\r\n", REDIS_UNSUPPORTED },
 		{ PAGE "+string\r\n:1048577\r\n", REDIS_TOO_LARGE },
-		{ PAGE "+hash\r\n:8193\r\n", REDIS_TOO_LARGE },
+		{ PAGE "+hash\r\n:1048577\r\n", REDIS_TOO_LARGE },
 		{ PAGE "+none\r\n", REDIS_GONE },
 		{ STRING "$-1\r\n", REDIS_GONE },
 		{ STRING "-WRONGTYPE\r\n", REDIS_GONE },
