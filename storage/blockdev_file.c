@@ -303,8 +303,8 @@ static void end_transfer(struct blockdev *dev, const struct io_transfer *t, int3
 {
 	if (result == -ENODATA) /* the kernel's word for a place that the disk cannot read */
 		result = -EIO;
-	if (t->write && dev->error == 0 && result != (int32_t)t->bytes)
-		dev->error = result < 0 ? result : -EIO;
+	if (t->write && dev->error == 0 && result < 0)
+		dev->error = result;
 	if (t->write && dev->error != 0)
 		result = dev->error;
 	dev->proven |= t->write && result > 0;
@@ -340,29 +340,39 @@ static int uring_enter(struct blockdev *dev)
 	return rc == 1 || blockdev_file_uses_io_core(dev) ? 0 : -EIO;
 }
 
-static int uring_submit(struct blockdev *dev, const struct io_transfer *t)
+static int uring_submit_slot(struct blockdev *dev, uint32_t slot)
 {
+	const struct io_transfer *t = &dev->slot[slot];
 	struct io_uring_sqe *sqe = io_uring_get_sqe(&dev->ring);
-	uint32_t slot = (uint32_t)__builtin_ctz(~(dev->running | dev->written | dev->flushing));
+	uint8_t *data = (uint8_t *)t->data + t->done_bytes;
+	uint32_t bytes = t->bytes - t->done_bytes;
 	int rc;
 
-	must(sqe != NULL && slot < BLOCKDEV_DEPTH);
+	must(sqe != NULL);
 	if (t->write) {
-		io_uring_prep_write(sqe, 0, t->data, t->bytes, t->offset);
+		io_uring_prep_write(sqe, 0, data, bytes, t->offset + t->done_bytes);
 		sqe->rw_flags = dev->no_dsync_flag ? 0 : RWF_DSYNC;
 		if (dev->is_scratch)
 			sqe->rw_flags = 0;
 	} else {
-		io_uring_prep_read(sqe, 0, t->data, t->bytes, t->offset);
+		io_uring_prep_read(sqe, 0, data, bytes, t->offset + t->done_bytes);
 	}
-	sqe->flags |= IOSQE_FIXED_FILE;
+	/* A kernel thread may wait for the disk's queue, so a retry cannot find it full again. */
+	sqe->flags |= IOSQE_FIXED_FILE | (t->retries > 0 ? IOSQE_ASYNC : 0);
 	io_uring_sqe_set_data64(sqe, slot);
 	rc = uring_enter(dev);
-	if (rc < 0)
-		return rc;
+	if (rc == 0)
+		dev->running |= 1u << slot;
+	return rc;
+}
+
+static int uring_submit(struct blockdev *dev, const struct io_transfer *t)
+{
+	uint32_t slot = (uint32_t)__builtin_ctz(~(dev->running | dev->written | dev->flushing));
+
+	must(slot < BLOCKDEV_DEPTH);
 	dev->slot[slot] = *t;
-	dev->running |= 1u << slot;
-	return 0;
+	return uring_submit_slot(dev, slot);
 }
 
 static void run_inline(struct blockdev *dev, struct io_transfer *t)
@@ -470,13 +480,30 @@ int blockdev_read(struct blockdev *dev, uint64_t token, void *data, uint32_t byt
 				  .token = token, .data = data, .bytes = bytes, .offset = offset });
 }
 
-/* end_slots: those of a set, whose writes were whole. */
+/* Returns true if the transfer is running again. Otherwise its `result` is final. */
+static bool retry(struct blockdev *dev, uint32_t slot, int32_t result)
+{
+	if (!io_transfer_advance(&dev->slot[slot], result))
+		return false;
+	dev->slot[slot].result = uring_submit_slot(dev, slot);
+	return dev->slot[slot].result == 0;
+}
+
+/*
+ * Ends the writes that a flush has covered. After a transient error, they are repeated in full,
+ * because a second flush alone might skip the pages that the first one failed to write.
+ */
 static void end_slots(struct blockdev *dev, uint32_t slots, int32_t error)
 {
-	for (uint32_t i = 0; i < BLOCKDEV_DEPTH; i++)
-		if (slots >> i & 1)
-			end_transfer(dev, &dev->slot[i],
-				     error < 0 ? error : (int32_t)dev->slot[i].bytes);
+	for (uint32_t i = 0; i < BLOCKDEV_DEPTH; i++) {
+		struct io_transfer *t = &dev->slot[i];
+
+		if ((slots >> i & 1) == 0)
+			continue;
+		t->done_bytes = 0;
+		if (!retry(dev, i, error < 0 ? error : (int32_t)t->bytes))
+			end_transfer(dev, t, t->result);
+	}
 }
 
 /* begin_flush: for the writes that are complete by now. */
@@ -504,6 +531,9 @@ static void take_transfer(struct blockdev *dev, uint32_t slot, int32_t result)
 
 	must(slot < BLOCKDEV_DEPTH && (dev->running >> slot & 1) != 0);
 	dev->running &= ~(1u << slot);
+	if (retry(dev, slot, result))
+		return;
+	result = t->result;
 	if (t->write && result == (int32_t)t->bytes && dev->no_dsync_flag)
 		dev->written |= 1u << slot;
 	else if (result < 0 && dev->in_flight == 1 && refused_direct(dev, t, -result))

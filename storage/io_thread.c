@@ -18,36 +18,51 @@ static bool is_unsupported(int error)
 static ssize_t write_durably(int fd, const struct io_transfer *first, const struct iovec *parts,
 			     uint32_t count)
 {
+	const off_t offset = (off_t)(first->offset + first->done_bytes);
 	ssize_t bytes;
 
 	if (!first->needs_flush) {
-		bytes = pwritev2(fd, parts, (int)count, (off_t)first->offset, RWF_DSYNC);
+		bytes = pwritev2(fd, parts, (int)count, offset, RWF_DSYNC);
 		if (bytes >= 0 || !is_unsupported(errno))
 			return bytes;
 	}
-	bytes = pwritev(fd, parts, (int)count, (off_t)first->offset);
+	bytes = pwritev(fd, parts, (int)count, offset);
 	if (bytes >= 0 && fdatasync(fd) < 0)
 		return -1;
 	return bytes;
 }
 
-/* Performs one read, or `count` adjacent writes. */
-static void perform(int fd, struct io_transfer *const *group, uint32_t count)
+/* Makes one attempt at a read, or at `count` adjacent writes. Returns bytes or a negative errno. */
+static int32_t attempt(int fd, struct io_transfer *const *group, uint32_t count)
 {
 	const struct io_transfer *first = group[0];
-	struct iovec parts[BLOCKDEV_DEPTH];
+	struct iovec parts[BLOCKDEV_DEPTH] = { 0 };
 	ssize_t bytes;
 
 	for (uint32_t i = 0; i < count; i++)
-		parts[i] = (struct iovec) { group[i]->data, group[i]->bytes };
-	do {
-		bytes = first->write ? write_durably(fd, first, parts, count)
-				     : pread(fd, first->data, first->bytes, (off_t)first->offset);
-	} while (bytes < 0 && errno == EINTR);
+		parts[i] = (struct iovec) { (uint8_t *)group[i]->data + group[i]->done_bytes,
+					    group[i]->bytes - group[i]->done_bytes };
+	bytes = first->write ? write_durably(fd, first, parts, count)
+			     : pread(fd, parts[0].iov_base, parts[0].iov_len,
+				     (off_t)(first->offset + first->done_bytes));
+	return bytes < 0 ? -errno : (int32_t)bytes;
+}
+
+/* Attempts the transfers together, and then finishes each incomplete one alone. */
+static void perform(int fd, struct io_transfer *const *group, uint32_t count)
+{
+	int32_t left;
+
+	for (uint32_t i = 0; i < count; i++)
+		group[i]->done_bytes = 0;
+	left = attempt(fd, group, count);
 	for (uint32_t i = 0; i < count; i++) {
-		group[i]->result = bytes < 0 ? -errno : (int32_t)min_i64(bytes, group[i]->bytes);
-		if (bytes > 0)
-			bytes -= group[i]->result;
+		int32_t result = (int32_t)min_i64(left, group[i]->bytes);
+
+		if (left > 0)
+			left -= result;
+		while (io_transfer_advance(group[i], result))
+			result = attempt(fd, &group[i], 1);
 	}
 }
 

@@ -15,18 +15,7 @@
 #include <semaphore.h>
 #include <stdatomic.h>
 
-#include "storage/blockdev.h"
-
-struct io_transfer {
-	uint64_t token;
-	void *data;
-	uint64_t offset;
-	uint32_t bytes;
-	int32_t result; /* as in blockdev_completion */
-	bool write;
-	bool direct;	  /* the file had O_DIRECT at submission */
-	bool needs_flush; /* RWF_DSYNC does not make a write durable here (medium.h) */
-};
+#include "storage/io_transfer.h"
 
 /* A slot of `ring` belongs to the thread from its `submitted` post until its `finished` post. */
 struct io_thread {

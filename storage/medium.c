@@ -4,6 +4,8 @@
 #include <fcntl.h>
 #include <glob.h>
 #include <limits.h>
+#include <linux/btrfs.h>
+#include <linux/btrfs_tree.h>
 #include <linux/fs.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -15,6 +17,7 @@
 
 #define BTRFS_MAGIC	 0x9123683eu
 #define BTRFS_SYNCS	 MEDIUM_KERNEL(6, 1) /* before it some skip the flag's flush */
+#define BTRFS_SPACES_MAX 64u		     /* combinations of a block group type and a profile */
 #define MOUNT_LINE_BYTES 16384u /* options of an overlay may have a page, and paths two */
 
 /* What is known of a file system: by trying it, or by its source. */
@@ -97,12 +100,21 @@ static bool is_direct(const struct medium_facts *f, const struct known *k)
 	       (f->attributes & (FS_JOURNAL_DATA_FL | FS_ENCRYPT_FL)) == 0;
 }
 
+static bool copies_on_write(const struct medium_facts *f)
+{
+	return (uint32_t)f->magic == BTRFS_MAGIC && (f->attributes & FS_NOCOW_FL) == 0;
+}
+
 static void note(const struct medium_facts *f, const struct known *k, struct medium *m)
 {
+	const bool has_checksums = copies_on_write(f) && !has_option(f->options, "nodatasum");
+
 	if (f->journal && m->note == MEDIUM_FINE && !has_option(f->options, "lazytime"))
 		m->note = MEDIUM_JOURNAL;
-	if (k->magic == BTRFS_MAGIC && (f->attributes & FS_NOCOW_FL) == 0)
+	if (copies_on_write(f) && !f->mirrored)
 		m->note = MEDIUM_COPIES;
+	if (f->mirrored && !has_checksums)
+		m->note = MEDIUM_UNCHECKED_MIRROR;
 	for (size_t i = 0; i < ARRAY_LEN(unsafe); i++) {
 		if (!has_option(f->options, unsafe[i]))
 			continue;
@@ -132,8 +144,7 @@ void medium_judge(const struct medium_facts *f, struct medium *ret_medium)
 		 (k->magic != BTRFS_MAGIC || f->kernel >= BTRFS_SYNCS))
 		m.sync = MEDIUM_FLAG;
 	note(f, k, &m);
-	if (f->dio == MEDIUM_NO || (k->habit == DIRECT && !is_direct(f, k)) ||
-	    m.note == MEDIUM_COPIES)
+	if (f->dio == MEDIUM_NO || (k->habit == DIRECT && !is_direct(f, k)) || copies_on_write(f))
 		m.direct = false;
 	if (f->type[0] || k->type[0])
 		snprintf(m.type, sizeof(m.type), "%s", f->type[0] ? f->type : k->type);
@@ -278,6 +289,27 @@ static bool has_journal(dev_t device)
 	return first >= '0' && first <= '9';
 }
 
+/* If btrfs does not answer, the safe assumption is a mirror. */
+static bool is_btrfs_mirror(int fd)
+{
+	const uint64_t redundant = BTRFS_BLOCK_GROUP_PROFILE_MASK & ~BTRFS_BLOCK_GROUP_RAID0;
+	union {
+		struct btrfs_ioctl_space_args args;
+		uint8_t bytes[sizeof(struct btrfs_ioctl_space_args) +
+			      BTRFS_SPACES_MAX * sizeof(struct btrfs_ioctl_space_info)];
+	} query = { .args.space_slots = BTRFS_SPACES_MAX };
+
+	if (ioctl(fd, BTRFS_IOC_SPACE_INFO, &query) < 0)
+		return true;
+	for (uint64_t i = 0; i < query.args.total_spaces; i++) {
+		const uint64_t flags = query.args.spaces[i].flags;
+
+		if ((flags & BTRFS_BLOCK_GROUP_DATA) && (flags & redundant))
+			return true;
+	}
+	return false;
+}
+
 void medium_find(int fd, bool accepts_direct, struct medium *ret_medium)
 {
 	struct medium_facts facts = { .type = "", .options = "", .accepts_direct = accepts_direct };
@@ -291,6 +323,7 @@ void medium_find(int fd, bool accepts_direct, struct medium *ret_medium)
 	facts.block_device = S_ISBLK(st.st_mode);
 	facts.sd_card = on_sd_card(facts.block_device ? st.st_rdev : st.st_dev);
 	facts.journal = !facts.block_device && has_journal(st.st_dev);
+	facts.mirrored = facts.magic == BTRFS_MAGIC && !facts.block_device && is_btrfs_mirror(fd);
 	facts.attributes = attributes_of(fd);
 	facts.dio = ask_direct(fd);
 	facts.kernel = kernel_of();
@@ -303,6 +336,9 @@ void medium_prepare(int fd)
 	struct statfs fs;
 	int attributes = (int)attributes_of(fd) | FS_NOCOW_FL;
 
-	if (fstatfs(fd, &fs) == 0 && (uint32_t)fs.f_type == BTRFS_MAGIC)
-		(void)ioctl(fd, FS_IOC_SETFLAGS, &attributes);
+	if (fstatfs(fd, &fs) < 0 || (uint32_t)fs.f_type != BTRFS_MAGIC)
+		return;
+	if (is_btrfs_mirror(fd)) /* the file may have inherited the attribute */
+		attributes &= ~FS_NOCOW_FL;
+	(void)ioctl(fd, FS_IOC_SETFLAGS, &attributes);
 }

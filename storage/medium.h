@@ -26,6 +26,8 @@ enum medium_note {
 	MEDIUM_COPIES,	/* btrfs, a file without the attribute C: each write is a copy, and slow */
 	MEDIUM_SD_CARD,
 	MEDIUM_JOURNAL, /* updating the file's mtime can wait for a commit of the journal */
+	MEDIUM_UNCHECKED_MIRROR, /* btrfs has several copies, but no checksums to tell a stale one
+				  */
 };
 
 struct medium {
@@ -55,7 +57,8 @@ struct medium_facts {
 	bool accepts_direct; /* O_DIRECT was accepted */
 	bool block_device;
 	bool sd_card;
-	bool journal; /* ext4 with a journal */
+	bool journal;  /* ext4 with a journal */
+	bool mirrored; /* btrfs keeps redundant copies of data */
 };
 
 /* medium_judge: what the facts mean. Pure. */
@@ -71,8 +74,8 @@ bool medium_is_sd_card(const char *directory);
 void medium_find(int fd, bool accepts_direct, struct medium *ret_medium);
 
 /*
- * medium_prepare: a new, empty file for a log: where each write would be a copy (btrfs) it gets the
- * attribute that ends that, if it may.
+ * Prepares a new, empty file for a log. On btrfs, the attribute C makes writes faster but removes
+ * the checksums that repair a mirror, so the file has it only if data has a single copy.
  */
 void medium_prepare(int fd);
 

@@ -183,6 +183,8 @@ unit_tests = [
   {'name': 'plan', 'deps': survivor_dep},
   {'name': 'survivor', 'deps': [survivor_dep, sim_disk_dep]},
   {'name': 'blockdev_file', 'deps': blockdev_file_dep},
+  {'name': 'io_transfer', 'deps': [blockdev_file_dep,
+    declare_dependency(link_args: '-Wl,--wrap=io_uring_peek_batch_cqe')]},
   {'name': 'medium', 'deps': blockdev_file_dep},
   {'name': 'frame', 'deps': dataplane_core_dep},
   {'name': 'neighbour', 'deps': dataplane_core_dep},

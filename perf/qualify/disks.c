@@ -146,6 +146,9 @@ static void check_medium(struct qualify *q, const char *path, bool formatted)
 	else if (m.note == MEDIUM_UNSAFE)
 		qualify_flag(q, QUALIFY_FAILED,
 			     "remove the mount option %s, which disables flushes", m.option);
+	else if (m.note == MEDIUM_UNCHECKED_MIRROR && formatted)
+		qualify_flag(q, QUALIFY_FAILED,
+			     "the log has no checksums on a btrfs mirror; see cairnctl health");
 	else if (m.note == MEDIUM_COPIES && formatted)
 		qualify_flag(q, QUALIFY_WARNING,
 			     "copy-on-write slows the log; use ext4, XFS or a block device");

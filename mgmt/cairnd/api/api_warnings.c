@@ -270,6 +270,16 @@ static void warn_disk(const struct stats_region *r, json_t *list)
 		problem_cure(&p, "mount it without %.23s", r->disk_option);
 		add_problem(list, &p);
 	}
+	if (r->disk_note == MEDIUM_UNCHECKED_MIRROR) {
+		problem_set(&p, PROBLEM_DISK_FORGETS,
+			    "the log has no checksums on a btrfs mirror, so a disk that was absent "
+			    "can bring back old data and lose acknowledged writes");
+		problem_cure(&p,
+			     "mount it without nodatacow or nodatasum, stop the node, and run for "
+			     "each stream-N.wal: touch new; chattr -C new; cp -p --reflink=never "
+			     "stream-N.wal new && sync new && mv new stream-N.wal");
+		add_problem(list, &p);
+	}
 	if (r->disk_note == MEDIUM_SD_CARD)
 		warn(list, PROBLEM_SD_CARD,
 		     "the log is on an SD card, which may stall, wear out or lose acknowledged "

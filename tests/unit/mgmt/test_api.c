@@ -879,6 +879,8 @@ static void disks_are_named(void **state)
 		{ MEDIUM_FINE, "ext4", "", "" },
 		{ MEDIUM_FORGETS, "tmpfs", "CAIRN-0128", "is on tmpfs, an in-memory" },
 		{ MEDIUM_COPIES, "btrfs", "CAIRN-0110", "on btrfs with copy-on-write" },
+		{ MEDIUM_UNCHECKED_MIRROR, "btrfs", "CAIRN-0128",
+		  "no checksums on a btrfs mirror" },
 		{ MEDIUM_UNSAFE, "overlay", "CAIRN-0128", "overlay) is mounted with volatile" },
 	};
 

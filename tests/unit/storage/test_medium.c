@@ -142,6 +142,36 @@ static void kernels_that_skip_the_flush(void **state)
 	}
 }
 
+/* A mirror needs checksums, and is never advised to give them up. */
+static void btrfs_mirrors(void **state)
+{
+	static const struct {
+		const char *options;
+		uint32_t attributes;
+		enum medium_note note;
+	} mirrors[] = {
+		{ "rw", 0, MEDIUM_FINE },
+		{ "rw", FS_NOCOW_FL, MEDIUM_UNCHECKED_MIRROR },
+		{ "rw,nodatasum", 0, MEDIUM_UNCHECKED_MIRROR },
+	};
+
+	(void)state;
+	for (size_t i = 0; i < ARRAY_LEN(mirrors); i++) {
+		struct medium_facts facts = { .magic = 0x9123683e,
+					      .type = "",
+					      .options = mirrors[i].options,
+					      .attributes = mirrors[i].attributes,
+					      .dio = MEDIUM_SILENT,
+					      .accepts_direct = true,
+					      .mirrored = true };
+		struct medium m;
+
+		medium_judge(&facts, &m);
+		assert_int_equal(m.note, mirrors[i].note);
+		assert_int_equal(m.direct, mirrors[i].attributes == FS_NOCOW_FL);
+	}
+}
+
 static void block_devices(void **state)
 {
 	/* The file system is that of the device's name, not of the device. */
@@ -224,6 +254,7 @@ int main(void)
 		cmocka_unit_test(sd_cards),
 		cmocka_unit_test(file_systems),
 		cmocka_unit_test(kernels_that_skip_the_flush),
+		cmocka_unit_test(btrfs_mirrors),
 		cmocka_unit_test(block_devices),
 		cmocka_unit_test(found),
 	};
