@@ -13,7 +13,7 @@
 #define GATEWAY_PRIMARY	    0x02u
 #define GATEWAY_HAS_ADDRESS 0x04u /* its node has the setting [redis] address */
 #define GATEWAY_DEFERS	    0x08u /* it lacks the address that a ready peer has */
-#define GATEWAY_COMPLAINS   0x80u /* the address is requested, but the node hears no holder */
+#define GATEWAY_COMPLAINS   0x80u /* it hears no holder of the address, or fails to take it */
 
 #define GATEWAY_SERVES (GATEWAY_READY | GATEWAY_DEFERS) /* either flag puts it into a slot map */
 

@@ -59,10 +59,12 @@ static void consider(struct service_link *link, const struct ifaddrs *a)
 	if (!is_better(link, name))
 		return;
 	link->has_carrier = a->ifa_flags & IFF_LOWER_UP;
+	link->host_ip = own;
 	memcpy(link->name, name, sizeof(name));
 }
 
-struct service_link service_link_find(uint32_t ip)
+/* Uses the interface `fallback` if no subnet of the host contains the address. */
+static struct service_link find_link(uint32_t ip, const char *fallback)
 {
 	struct service_link link = { .ip = ip };
 	struct ifaddrs *all;
@@ -73,6 +75,8 @@ struct service_link service_link_find(uint32_t ip)
 	for (const struct ifaddrs *a = all; a; a = a->ifa_next)
 		if (a->ifa_addr && a->ifa_addr->sa_family == AF_INET)
 			consider(&link, a);
+	if (!link.name[0])
+		snprintf(link.name, sizeof(link.name), "%.15s", fallback);
 	for (const struct ifaddrs *a = all; a; a = a->ifa_next) {
 		const struct sockaddr_ll *hardware = hardware_of(a);
 
@@ -84,6 +88,11 @@ struct service_link service_link_find(uint32_t ip)
 	}
 	freeifaddrs(all);
 	return link;
+}
+
+struct service_link service_link_find(uint32_t ip)
+{
+	return find_link(ip, "");
 }
 
 const char *service_link_obstacle(const struct service_link *link)
@@ -149,6 +158,14 @@ void service_link_probe(const struct service_link *link, int fd)
 	send_request(link, fd, &(struct ether_arp) { 0 });
 }
 
+void service_link_request(const struct service_link *link, int fd)
+{
+	struct ether_arp arp = { 0 };
+
+	store_u32(arp.arp_spa, htonl(link->host_ip));
+	send_request(link, fd, &arp);
+}
+
 static uint32_t cluster_tag(const struct config *c)
 {
 	return (uint32_t)(c->cluster_id ^ c->cluster_id >> 32);
@@ -204,6 +221,7 @@ struct service_link_news service_link_receive(const struct service_link *link, i
 struct probe {
 	struct service_link link;
 	int fd;
+	bool is_for_node; /* rather than for a service */
 	bool is_ours;
 	struct service_link_news claim;
 };
@@ -220,20 +238,57 @@ static void probe_all(struct probe *all, int count, const struct config *c)
 		for (struct probe *p = all; p < all + count; p++) {
 			struct service_link_news news = service_link_receive(&p->link, p->fd, c);
 
-			p->is_ours |= news.announcer >= 0;
+			p->is_ours |= news.announcer >= 0 && !p->is_for_node;
 			if (news.claimant[0])
 				p->claim = news;
-			is_open |= p->claim.claimant[0] && !p->is_ours;
+			is_open |= p->claim.claimant[0] && !p->is_ours && !p->is_for_node;
 			if (probes++ < PROBES_MAX)
 				service_link_probe(&p->link, p->fd);
 		}
 	} while (is_open && waiter_pause(&waiter));
 }
 
+static bool is_shared(const struct config *c)
+{
+	return strncmp(c->net_device, "af_", 3) == 0;
+}
+
+/* The kernel owns the address of a udp: node, and a lab's switch is not on the host's networks. */
+static bool gets_new_address(const struct config *old, const struct config *next)
+{
+	bool has_own_stack = config_is_nic(next->net_device) || is_shared(next);
+
+	return old && has_own_stack && old->net_address.ip != next->net_address.ip;
+}
+
+static struct probe node_probe(const struct config *c)
+{
+	const char *port = is_shared(c) && c->net_vlan == 0 ? strchr(c->net_device, ':') + 1 : "";
+	struct service_link link = find_link(c->net_address.ip, port);
+
+	return (struct probe) { .link = link,
+				.fd = link.index != 0 ? service_link_open(&link) : -1,
+				.is_for_node = true };
+}
+
+static int fail_in_use(const struct probe *probe, struct problem *p)
+{
+	char ip[16];
+
+	config_ip_text(probe->link.ip, ip);
+	if (!probe->is_for_node)
+		return problem_set(p, PROBLEM_ADDRESS_FOREIGN,
+				   "the machine %s already uses the service address %s",
+				   probe->claim.claimant, ip);
+	problem_set(p, PROBLEM_ADDRESS_FOREIGN, "the machine %s already uses the address %s",
+		    probe->claim.claimant, ip);
+	return problem_cure(p, "choose an unused address for the node");
+}
+
 int service_link_check(const struct config *old, const struct config *next, struct problem *p)
 {
 	struct service_address list[SERVICE_ADDRESSES_MAX];
-	struct probe probes[SERVICE_ADDRESSES_MAX];
+	struct probe probes[SERVICE_ADDRESSES_MAX + 1];
 	int count = 0, rc = 0;
 	char ip[16];
 
@@ -251,12 +306,12 @@ int service_link_check(const struct config *old, const struct config *next, stru
 			probes[count++] =
 				(struct probe) { .link = link, .fd = service_link_open(&link) };
 	}
+	if (gets_new_address(old, next))
+		probes[count++] = node_probe(next);
 	probe_all(probes, count, next);
 	for (const struct probe *probe = probes; probe < probes + count; probe++) {
 		if (probe->claim.claimant[0] && !probe->is_ours)
-			rc = problem_set(p, PROBLEM_ADDRESS_FOREIGN,
-					 "the machine %s already uses the service address %s",
-					 probe->claim.claimant, config_ip_text(probe->link.ip, ip));
+			rc = fail_in_use(probe, p);
 		if (probe->fd >= 0)
 			close(probe->fd);
 	}

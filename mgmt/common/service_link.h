@@ -22,7 +22,8 @@
 
 struct service_link {
 	uint32_t ip;
-	int index; /* of the interface whose subnet contains ip, or 0 */
+	uint32_t host_ip; /* the host's own address in that subnet */
+	int index;	  /* of the interface whose subnet contains ip, or 0 */
 	char name[IFNAMSIZ];
 	uint8_t mac[6];
 	bool has_carrier;
@@ -47,14 +48,18 @@ int service_link_open(const struct service_link *link);
 
 /* A probe (RFC 5227) makes any holder respond, and changes no ARP cache. */
 void service_link_probe(const struct service_link *link, int fd);
+
+/* Unlike probes and announcements, an ordinary request crosses switches with ARP suppression. */
+void service_link_request(const struct service_link *link, int fd);
 void service_link_announce(const struct service_link *link, int fd, const struct config *c);
 struct service_link_news service_link_receive(const struct service_link *link, int fd,
 					      const struct config *c);
 
 /*
  * Checks that this machine can hold the addresses that `next` adds to `old`, which may be NULL, and
- * that no foreign machine uses them. Blocks for up to 1.2 s.
- * Returns 0, or -EINVAL and *p.
+ * that no foreign machine uses them. If `next` moves the node to an address that is not the host's,
+ * checks that too, provided that the kernel has an interface on its network. Blocks for up to 1.2
+ * s. Returns 0, or -EINVAL and *p.
  */
 int service_link_check(const struct config *old, const struct config *next, struct problem *p);
 

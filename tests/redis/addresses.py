@@ -168,6 +168,8 @@ def refusals(site):
                           (f"hosted.addresses={JOBS}", "NAME=ADDRESS")):
         result = site.lab.ctl("config", "set", setting)
         expect(result.code in (2, 5) and text in result.err, str(result))
+    result = site.lab.ctl("config", "set", "--node", 0, "net.address=10.77.0.254/24")
+    expect(result.code == 5 and "already uses the address" in result.err, f"the bridge's: {result}")
     stopped = (site.holder() + 1) % 3
     site.lab.ctl("node", "stop", stopped, code=0)
     result = site.lab.ctl("config", "set", "--node", stopped, "net.device=af_xdp:eth1",
@@ -263,6 +265,27 @@ def silent_link(site):
     new = survive(site, silent_client_link)
     site.await_warning("service address", False)
     expect(site.holder() == new, "the returning node leaves the address where it is")
+
+
+def suppressed_arp(site):
+    """Each node has its own switch, which forwards neither announcements nor probes, as in EVPN."""
+    holder = site.holder()
+    for n in range(3):
+        ip(f"link add leaf{n} up type bridge")
+        ip(f"link add down{n} up master clients type veth peer name up{n}")
+        ip(f"link set up{n} master leaf{n} up")
+        ip(f"link set up{n} type bridge_slave neigh_suppress on")
+        ip(f"link set client{n} master leaf{n}")
+    end = time.monotonic() + 7  # longer than an address may go unannounced
+    while time.monotonic() < end:
+        expect(site.holder() == holder, "the address stays")
+    until(lambda: all(node["addresses"][0]["holder"] == holder for node in site.lab.nodes()), 20,
+          "every node knows the holder")
+    site.await_warning("service address", False)
+    for n in range(3):
+        ip(f"link set client{n} master clients")
+        ip(f"link delete down{n}")
+        ip(f"link delete leaf{n}")
 
 
 def partial_setting(site):
@@ -423,8 +446,8 @@ def pause(site):
         note(f"{name}: median {statistics.median(seconds)} s of {sorted(seconds)}")
 
 
-CASES = (refusals, guest, faults, idle_clients, foreign, silent_link, partial_setting, rollback,
-         two_holders, read_only, hosted, full, many_routes)
+CASES = (refusals, guest, faults, idle_clients, foreign, silent_link, suppressed_arp,
+         partial_setting, rollback, two_holders, read_only, hosted, full, many_routes)
 
 
 def test(build, names):

@@ -18,23 +18,27 @@ struct address_peers address_peers_poll(const struct api_view *view,
 	const struct hosted_catalog *catalog = &view->hosted->catalog;
 	const struct hosted_definition *d = hosted_catalog_find(catalog, address->database);
 	uint32_t index = d ? (uint32_t)(d - catalog->database) : 0, peers = 0, complaints = 0;
-	struct address_peers result = { 0 };
+	struct address_peers result = { .holder = -1 };
 
 	for (uint8_t n = 0; n < NODES_MAX; n++) {
 		if (!is_running_peer(view, n))
 			continue;
 		const uint8_t *state = d ? hosted_state_at(view, n, index) : NULL;
 		uint8_t flags = view->monitor->latest[n].last.gateway.flags;
+		bool should_hold = false, complains = false;
 
-		peers++;
 		if (!address->database[0]) {
-			result.has_holder |= (flags & GATEWAY_PRIMARY) != 0;
-			complaints += (flags & GATEWAY_COMPLAINS) != 0;
+			should_hold = flags & GATEWAY_PRIMARY;
+			complains = flags & GATEWAY_COMPLAINS;
 		} else if (state) {
-			result.has_holder |=
-				(*state & SUMMARY_HOSTED_ROLE) == HOSTED_ROLE_OWNER + 1;
-			complaints += (*state & SUMMARY_HOSTED_COMPLAINS) != 0;
+			should_hold = (*state & SUMMARY_HOSTED_ROLE) == HOSTED_ROLE_OWNER + 1;
+			complains = *state & SUMMARY_HOSTED_COMPLAINS;
 		}
+		peers++;
+		complaints += complains && !should_hold;
+		result.has_holder |= should_hold;
+		if (should_hold && !complains)
+			result.holder = n;
 	}
 	result.is_outvoted = 2 * complaints > peers;
 	return result;

@@ -8,6 +8,7 @@
 
 struct address_peers {
 	bool has_holder;  /* another node should hold the address */
+	int holder;	  /* the other node that does hold it, or -1 */
 	bool is_outvoted; /* most of the other running data nodes complain about the holder */
 };
 

@@ -132,6 +132,8 @@ static void observe(struct address *a, const struct api_view *view, uint8_t live
 		a->expected_ns = now_ns;
 	if (is_heard || a->is_held || !a->peers.has_holder)
 		a->heard_ns = now_ns;
+	if (is_heard && a->peers.holder >= 0)
+		a->confirmed_ns = now_ns;
 	if (news.is_requested)
 		a->requested_ns = now_ns;
 	if (news.announcer >= 0) {
@@ -178,6 +180,8 @@ static bool is_holder_silent(const struct address *a, const struct api_view *vie
 /* The request, from a client or a third node, proves that this node's own link is not at fault. */
 static bool complains(const struct address *a, const struct api_view *view)
 {
+	if (a->wanted_ns != 0)
+		return !a->is_held;
 	return is_holder_silent(a, view) && is_within(a->requested_ns, MOVE_NS, view->now_ns);
 }
 
@@ -219,14 +223,24 @@ static void enforce(struct addresses *all, struct address *a, const struct api_v
 }
 
 /*
- * RFC 5227 forbids periodic probes. A node probes before it takes an address, while another machine
- * claims the address, and while it does not hear the holder.
+ * RFC 5227 forbids periodic probes. A node probes before it takes an address, and while another
+ * machine claims the address.
  */
 static bool needs_probe(const struct address *a, const struct api_view *view)
 {
 	if (a->is_held)
 		return is_within(a->last_claim_ns, recent_ns(view), view->now_ns);
-	return a->wanted_ns != 0 || is_holder_silent(a, view);
+	return a->wanted_ns != 0;
+}
+
+/*
+ * Switches with ARP suppression forward neither announcements nor probes. A node that has missed an
+ * announcement therefore asks with an ordinary request, before it counts the holder as silent.
+ */
+static bool needs_request(const struct address *a, const struct api_view *view)
+{
+	return a->wanted_ns == 0 && !a->obstacle &&
+	       view->now_ns - a->heard_ns >= recent_ns(view) / 2;
 }
 
 /* Serves the address that has waited longest. */
@@ -236,8 +250,8 @@ static void send_next(struct addresses *all, const struct api_view *view)
 	struct address *next = NULL;
 
 	for (struct address *a = all->address; a < all->address + all->count; a++) {
-		bool is_due =
-			(a->is_held || needs_probe(a, view)) && now_ns - a->sent_ns >= INTERVAL_NS;
+		bool has_packet = a->is_held || needs_probe(a, view) || needs_request(a, view);
+		bool is_due = has_packet && now_ns - a->sent_ns >= INTERVAL_NS;
 
 		if (is_due && (!next || a->sent_ns < next->sent_ns))
 			next = a;
@@ -251,6 +265,9 @@ static void send_next(struct addresses *all, const struct api_view *view)
 	}
 	if (next->is_held) {
 		service_link_announce(&next->link, next->fd, view->config);
+		note_sent(all, next, now_ns);
+	} else if (needs_request(next, view)) {
+		service_link_request(&next->link, next->fd);
 		note_sent(all, next, now_ns);
 	}
 }
@@ -308,12 +325,16 @@ int addresses_holder(const struct address *a, const struct api_view *view)
 {
 	if (a->is_held)
 		return (int)view->config->node_id;
-	return is_within(a->announced_ns, recent_ns(view), view->now_ns) ? a->announcer : -1;
+	if (is_within(a->announced_ns, recent_ns(view), view->now_ns))
+		return a->announcer;
+	return is_within(a->confirmed_ns, recent_ns(view), view->now_ns) ? a->peers.holder : -1;
 }
 
 static bool is_overdue(const struct address *a, const struct api_view *view)
 {
-	return view->now_ns - max_u64(a->held_ns, a->expected_ns) >= MOVE_NS;
+	uint64_t known_ns = max_u64(a->held_ns, a->confirmed_ns);
+
+	return view->now_ns - max_u64(known_ns, a->expected_ns) >= MOVE_NS;
 }
 
 static bool lacks_database(const struct address *a, const struct api_view *view)

@@ -20,9 +20,10 @@ struct address {
 	const char *obstacle; /* why this node cannot hold it, or NULL */
 	bool is_held;
 	uint64_t refreshed_ns, failed_ns;
-	uint64_t expected_ns; /* since when this node has been able to expect a holder */
-	uint64_t wanted_ns;   /* since when this node should hold it, or 0 */
-	uint64_t held_ns;     /* when any node was last known to hold it, or 0 */
+	uint64_t expected_ns;  /* since when this node has been able to expect a holder */
+	uint64_t wanted_ns;    /* since when this node should hold it, or 0 */
+	uint64_t held_ns;      /* when this node last held it or heard an announcement, or 0 */
+	uint64_t confirmed_ns; /* when it last answered while the gossip named a holder, or 0 */
 
 	uint64_t sent_ns; /* of this node's last ARP packet */
 	uint32_t probes;  /* sent since the address was wanted or last claimed */
@@ -62,7 +63,10 @@ int addresses_holder(const struct address *a, const struct api_view *view);
 /* Returns whether the address of an existing service has had no known holder for some seconds. */
 bool addresses_is_missing(const struct address *a, const struct api_view *view);
 
-/* Returns whether this node hears no holder of the database's address, although it is requested. */
+/*
+ * Returns whether this node hears no holder of the database's address although it is requested, or
+ * should hold the address but does not.
+ */
 bool addresses_complain(const struct api_view *view, const char *database);
 
 /* Returns true and sets *p if the address needs an operator. */
