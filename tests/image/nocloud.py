@@ -224,7 +224,12 @@ def clones(machine):
     machine.write("data/config/signers", "kept")
     machine.write("data/config/certificate", "private")
     expect(template and start("a", 1) == start("", 1) == start("a", "") == template, "no clone")
-    keys = {template, start("b", 1), start("b", 2, user="", network="")}
+    expect(start("a", 9) == template, "a new instance-id alone makes no clone")
+    keys = {template, start("b", 1)}
+    for number in range(3):
+        run("ip", "link", "set", f"eth{number}", "address", f"02:00:00:00:01:0{number}")
+    keys.add(start("b", 2, user="", network=""))
+    run("ip", "link", "set", "eth1", "address", MAC)
     expect(len(keys) == 3 and None not in keys, "each clone has its own host key")
     expect_stored(machine, "a clone whose drive is empty", hostname=None, network=None)
     expect(machine.read("data/config/signers") and not machine.read("data/config/certificate"),
