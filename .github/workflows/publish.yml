@@ -13,10 +13,9 @@ jobs:
   publish:
     runs-on: ubuntu-latest
     permissions:
+      actions: write
       contents: write
       packages: write
-    outputs:
-      site: ${{ steps.site.outputs.name }}
     env:
       GH_TOKEN: ${{ github.token }}
     steps:
@@ -27,9 +26,7 @@ jobs:
           gh release list --limit 1000 --json tagName,isDraft,isPrerelease |
             mgmt/packaging/rebuild.py source "$GITHUB_REF_NAME" >> "$GITHUB_OUTPUT"
       - name: Download the reviewed files
-        run: |
-          gh release download "$GITHUB_REF_NAME" --dir release --pattern '*.tar'
-          mkdir site && tar -xf release/repositories.tar -C site
+        run: gh release download "$GITHUB_REF_NAME" --dir release --pattern 'cairn-container-*.tar'
       - name: Publish one container image for both architectures
         env:
           RELEASE: ${{ steps.source.outputs.release }}
@@ -60,21 +57,8 @@ jobs:
             git fetch origin "$tag"
             git diff --exit-code --stat FETCH_HEAD "$tree"
           fi
-      - id: site
-        run: echo "name=site-$GITHUB_RUN_ATTEMPT" >> "$GITHUB_OUTPUT"
-      - uses: actions/upload-pages-artifact@v5
-        with:
-          name: ${{ steps.site.outputs.name }}
-          path: site
-
-  repositories:
-    needs: publish
-    runs-on: ubuntu-latest
-    environment: github-pages
-    permissions:
-      pages: write
-      id-token: write
-    steps:
-      - uses: actions/deploy-pages@v5
-        with:
-          artifact_name: ${{ needs.publish.outputs.site }}
+      # GitHub Pages ignores a deployment from a tag whose commit it has deployed before.
+      - name: Publish the repositories from the default branch
+        env:
+          BRANCH: ${{ github.event.repository.default_branch }}
+        run: gh workflow run repositories.yml --ref "$BRANCH" --raw-field "tag=$GITHUB_REF_NAME"

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""The workflow's step that publishes the Go module can be repeated, against a local repository."""
+"""Runs steps of the publishing workflows against local files."""
 import os
 import re
 import subprocess
@@ -9,8 +9,12 @@ import textwrap
 import unittest
 from pathlib import Path
 
-WORKFLOW = Path(__file__).resolve().parents[2] / ".github/workflows/publish.yml"
-STEP = re.search(r"name: Publish the Go module\n +run: \|\n((?: {10}.*\n)+)", WORKFLOW.read_text())
+WORKFLOWS = Path(__file__).resolve().parents[2] / ".github/workflows"
+
+
+def step(workflow, name):
+    text = (WORKFLOWS / workflow).read_text()
+    return textwrap.dedent(re.search(rf"name: {name}\n +run: \|\n((?: {{10}}.*\n)+)", text)[1])
 
 
 def publish(directory, contents):
@@ -24,8 +28,8 @@ def publish(directory, contents):
     generator.chmod(0o755)
     env = dict(os.environ, GITHUB_REPOSITORY="a/b", GITHUB_REF_NAME="v1.0.0", GITHUB_ACTOR="ci",
                RUNNER_TEMP=str(clone))
-    return subprocess.run(["bash", "-ec", textwrap.dedent(STEP[1])], cwd=clone / "work", env=env,
-                          check=False, capture_output=True).returncode
+    return subprocess.run(["bash", "-ec", step("publish.yml", "Publish the Go module")],
+                          cwd=clone / "work", env=env, check=False, capture_output=True).returncode
 
 
 class Publish(unittest.TestCase):
@@ -39,6 +43,18 @@ class Publish(unittest.TestCase):
             self.assertEqual(publish(directory, "first"), 0)
             self.assertNotEqual(publish(directory, "changed"), 0)
             self.assertEqual(tag.read_text(), commit)
+
+    def test_a_stale_site_fails_the_deployment(self):
+        script = "sleep() { :; }\n" + step("repositories.yml", "Compare the public index")
+        for served, code in ("new", 0), ("old", 1):
+            with tempfile.TemporaryDirectory() as name:
+                for site, index in ("site", "new"), ("public", served):
+                    Path(name, site, "apt").mkdir(parents=True)
+                    Path(name, site, "apt/InRelease").write_text(index)
+                done = subprocess.run(["bash", "-ec", script], cwd=name, capture_output=True,
+                                      env=dict(os.environ, SITE=f"file://{name}/public/"),
+                                      check=False)
+                self.assertEqual(done.returncode, code)
 
 
 if __name__ == "__main__":
