@@ -85,9 +85,8 @@ dpdk_libs = [cc.find_library('bsd'), cc.find_library('numa'), cc.find_library('d
 # port/netdev_dpdk.c intercepts these calls to survive the exit of a memif peer.
 dpdk_wrap = '-Wl,--wrap=memif_free_regions,--wrap=memif_connect,--wrap=sendmsg,--wrap=recvmsg'
 dpdk_wrap += ',--wrap=poll,--wrap=connect' # port/netdev_nowait.c
-dpdk_wrap += ',--wrap=xsk_socket__create' # port/netdev_xdp.c
-dpdk_wrap += ',--wrap=xsk_umem__create' # port/netdev_pool.c
-dpdk_wrap += ',--wrap=rte_memzone_reserve,--wrap=rte_memzone_reserve_aligned' # likewise
+dpdk_wrap += ',--wrap=xsk_socket__create,--wrap=xsk_umem__create' # port/netdev_xdp.c
+dpdk_wrap += ',--wrap=rte_memzone_reserve,--wrap=rte_memzone_reserve_aligned' # port/netdev_pool.c
 
 dpdk_whole = '-Wl,--whole-archive,-l:librte_' + '.a,-l:librte_'.join(dpdk_links)
 dpdk_rest = '-Wl,--start-group,-l:lib' + '.a,-l:lib'.join(dpdk_parts)
@@ -113,7 +112,7 @@ nic_ids_dep = declare_dependency(include_directories: root,
   link_with: static_library('nic_ids', nic_ids_c, 'port/iommu_group.c', include_directories: root))
 
 dataplane_lib = static_library('dataplane',
-  'local/gateway_udp.c', 'port/hugepage.c', 'port/idle.c', 'local/local.c', 'numa_placement.c', 'port/netdev_device.c', 'port/netdev_dpdk.c',
+  'local/gateway_udp.c', 'port/hugepage.c', 'port/idle.c', 'local/local.c', 'numa_placement.c', 'port/netdev_device.c', 'port/netdev_ethtool.c', 'port/netdev_dpdk.c',
   'port/netdev_eal.c', 'port/netdev_log.c', 'port/netdev_status.c', 'port/netdev_memif.c', 'port/netdev_plan.c', 'port/netdev_queue.c', 'port/netdev_setup.c',
   'port/netdev_bond.c', 'port/netdev_flow.c', 'port/netdev_probe.c',
   'port/netdev_pool.c', 'port/netdev_watchdog.c', 'port/watchdog.c',

@@ -100,6 +100,7 @@ telemetry_dep = declare_dependency(link_with: telemetry_lib,
 
 # Everything except main() is a library, which the unit tests link.
 cairnd_lib = static_library('cairnd', cairnd_sources, '../dataplane/port/netdev_device.c',
+  '../dataplane/port/netdev_ethtool.c',
   '../dataplane/port/netdev_eal.c', '../dataplane/port/netdev_none.c',
   '../dataplane/port/xdp_filter.c', include_directories: root,
   dependencies: [telemetry_dep, microhttpd_dep, nic_ids_dep, dependency('libbpf', include_type: 'system')],

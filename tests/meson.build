@@ -186,6 +186,10 @@ unit_tests = [
   {'name': 'io_transfer', 'deps': [blockdev_file_dep,
     declare_dependency(link_args: '-Wl,--wrap=io_uring_peek_batch_cqe')]},
   {'name': 'medium', 'deps': blockdev_file_dep},
+  {'name': 'netdev_ethtool', 'deps': replication_dep,
+    'sources': files('../dataplane/port/netdev_ethtool.c', '../dataplane/port/netdev_device.c',
+      '../dataplane/port/iommu_group.c')},
+  {'name': 'xdp_starvation', 'deps': replication_dep},
   {'name': 'frame', 'deps': dataplane_core_dep},
   {'name': 'neighbour', 'deps': dataplane_core_dep},
   {'name': 'path', 'deps': dataplane_core_dep},
@@ -199,6 +203,7 @@ unit_tests = [
     'sources': files('../dataplane/port/netdev_memif.c')},
   {'name': 'netdev_plan', 'deps': dataplane_core_dep,
     'sources': files('../dataplane/port/hugepage.c', '../dataplane/port/netdev_device.c',
+      '../dataplane/port/netdev_ethtool.c',
       '../dataplane/port/iommu_group.c', '../dataplane/port/netdev_plan.c')},
   {'name': 'pinning', 'deps': [cli_dep, dataplane_core_dep, blockdev_file_dep],
     'sources': files('../mgmt/cairnctl/provision/pinning.c', '../mgmt/cairnctl/provision/plan.c',
@@ -423,6 +428,7 @@ if not meson.is_cross_build()
     declare_dependency(link_args: '-Wl,--wrap=netdev_setup_look')]}
   unit_tests += {'name': 'netdev_watch', 'long': true, 'deps': [dataplane_links_dep,
     declare_dependency(link_args: '-Wl,--wrap=netdev_setup_look')]}
+  unit_tests += {'name': 'netdev_xdp', 'long': true, 'deps': [dataplane_links_dep, dpdk_headers]}
   unit_tests += {'name': 'netdev_eal', 'long': true, 'deps': dataplane_links_dep}
   unit_tests += {'name': 'node_workers',
     'deps': [mgmt_dep, dataplane_links_dep, blockdev_file_dep, declare_dependency(link_with: node_lib)],

@@ -98,10 +98,11 @@ MAY_ENTER |= {"mgmt/cairnutil/salvage/survivor.h", "mgmt/cairnutil/load.c"}
 CORE_HEADERS = {"stdint.h", "stdbool.h", "stddef.h", "string.h"}
 SOURCES_OF = {"rte_": [f"dataplane/port/netdev_{part}.c"
                        for part in ("bond", "dpdk", "flow", "pool", "probe", "queue", "setup",
-                                    "reconnect", "udp", "wake")]
-              + ["dataplane/client/dpdk/dpdk_queue.c", "tests/unit/dataplane/test_netdev_flow.c"],
+                                    "reconnect", "udp", "wake", "watchdog")]
+              + ["dataplane/client/dpdk/dpdk_queue.c", "tests/unit/dataplane/test_netdev_flow.c",
+                 "tests/unit/dataplane/test_netdev_xdp.c"],
               "liburing.h": ["storage/blockdev_file.c", "storage/io_core.c",
-                             "mgmt/redis/net/batch_io.c"]}
+                             "mgmt/redis/net/batch_io.c", "tests/unit/storage/test_io_transfer.c"]}
 USER_PAGES = ("docs/start/", "docs/guides/", "docs/reference/")
 LINE_MAX = 100
 FUNCTION, FUNCTION_EXCEPTION, EXCEPTIONS_MAX = (50, 70), 120, 6

@@ -4,9 +4,7 @@
 #include <arpa/inet.h>
 #include <errno.h>
 #include <ifaddrs.h>
-#include <linux/ethtool.h>
 #include <linux/if_packet.h>
-#include <linux/sockios.h>
 #include <net/if.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -17,6 +15,7 @@
 #include <unistd.h>
 
 #include "dataplane/port/iommu_group.h"
+#include "dataplane/port/netdev_ethtool.h"
 
 #define DESCRIPTORS_MAX 1024 /* ports are opened early: theirs are among the first */
 
@@ -300,6 +299,8 @@ int netdev_interface_check(const struct netdev_device *device, struct netdev_err
 {
 	int r = interface_find(device, error);
 
+	if (r == 0 && device->kind == NETDEV_AF_XDP_IF)
+		r = netdev_ethtool_check_xdp(device->name, error);
 	if (r < 0)
 		return r;
 	int fd = socket(AF_PACKET, SOCK_RAW | SOCK_CLOEXEC, 0);
@@ -390,42 +391,4 @@ int netdev_socket_after(int fd, int family, unsigned interface)
 			return fd;
 	}
 	return -1;
-}
-
-static int call_channels(const char *name, struct ethtool_channels *channels)
-{
-	struct ifreq request = { .ifr_data = (char *)channels };
-	int at = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
-
-	if (at < 0)
-		return -errno;
-	snprintf(request.ifr_name, sizeof(request.ifr_name), "%s", name);
-	int r = ioctl(at, SIOCETHTOOL, &request) < 0 ? -errno : 0;
-
-	close(at);
-	return r;
-}
-
-uint16_t netdev_interface_queues(const char *name)
-{
-	struct ethtool_channels channels = { .cmd = ETHTOOL_GCHANNELS };
-	uint32_t queues = 0;
-
-	if (call_channels(name, &channels) == 0)
-		queues = channels.combined_count + channels.rx_count;
-	return (uint16_t)min_u64(queues ? queues : 1, UINT16_MAX);
-}
-
-int netdev_interface_reduce_queues(const char *name, uint16_t count)
-{
-	struct ethtool_channels channels = { .cmd = ETHTOOL_GCHANNELS };
-	int r = call_channels(name, &channels);
-
-	if (r < 0)
-		return r;
-	channels.cmd = ETHTOOL_SCHANNELS;
-	channels.combined_count = min_u32(channels.combined_count, count);
-	channels.rx_count = min_u32(channels.rx_count, count - channels.combined_count);
-	channels.tx_count = min_u32(channels.tx_count, count);
-	return call_channels(name, &channels);
 }

@@ -55,7 +55,7 @@ const char *netdev_device_path(const char *text, enum port_xdp xdp);
 /* netdev_nic_check: -ENODEV with *error filled: no such NIC, or not bound to a driver for us. */
 int netdev_nic_check(const struct netdev_device *nic, struct netdev_error *error);
 
-/* netdev_interface_check: -ENODEV or -EPERM with *error filled. */
+/* netdev_interface_check: -ENODEV, -ENOTSUP or -EPERM with *error filled. */
 int netdev_interface_check(const struct netdev_device *device, struct netdev_error *error);
 
 /* Returns -ELOOP with *error set if the host would forward what an af_packet: node receives. */
@@ -85,12 +85,6 @@ bool netdev_nic_interrupts(const struct netdev_device *nic);
 
 /* Returns whether DPDK reaches this PCI NIC through libibverbs and the kernel's driver. */
 bool netdev_nic_uses_verbs(const struct netdev_device *nic);
-
-/* netdev_interface_queues: receive queues that the kernel fills; at least 1. */
-uint16_t netdev_interface_queues(const char *name);
-
-/* Like `ethtool -L`, leaves at most `count` queues until the next boot. 0 or a negative errno. */
-int netdev_interface_reduce_queues(const char *name, uint16_t count);
 
 /*
  * netdev_nic_needs_huge: no IOMMU translates for this NIC: it is told physical addresses, which

@@ -24,6 +24,7 @@
 
 #include "dataplane/port/netdev_drivers.h"
 #include "dataplane/port/netdev_eal.h"
+#include "dataplane/port/netdev_ethtool.h"
 #include "dataplane/port/netdev_flow.h"
 #include "dataplane/port/netdev_log.h"
 #include "dataplane/port/netdev_pool.h"
@@ -100,6 +101,7 @@ int netdev_dpdk_start(const struct netdev_dpdk_options *options, struct netdev_e
 		syscall(SYS_membarrier, MEMBARRIER_CMD_REGISTER_PRIVATE_EXPEDITED, 0, 0) != 0;
 	netdev_process.jumbo_mtu = options->mtu > NETDEV_MTU_MAX ? options->mtu : 0;
 	netdev_process.driver_args = options->driver_args;
+	netdev_process.has_xdp = eal.xdp;
 	dpdk.started = true;
 	return eal_start(&eal, options->memory_node, ret_error);
 }
@@ -163,23 +165,19 @@ static bool of_kernel(const struct port *port)
 static int queue_pairs_open(struct port *port, struct netdev_error *error)
 {
 	bool xdp = port->device.kind == NETDEV_AF_XDP_IF;
-	uint16_t devices = xdp ? netdev_interface_queues(port->device.name) : 1;
+	uint16_t devices = xdp ? netdev_ethtool_queues(port->device.name) : 1;
 	char said[NETDEV_LOG_BYTES];
 
 	/* A driver starts with a queue for each CPU, so this is needed after every boot. */
-	if (devices > QUEUE_PAIRS_MAX &&
-	    netdev_interface_reduce_queues(port->device.name, port->queue_count) == 0)
-		devices = netdev_interface_queues(port->device.name);
-	if (devices > QUEUE_PAIRS_MAX)
-		return netdev_fail(error, -ENOTSUP,
-				   "%s has %u receive queues, but at most %u can be polled: run "
-				   "ethtool -L %s combined %u at every boot",
-				   port->text, devices, QUEUE_PAIRS_MAX, port->device.name,
-				   port->queue_count);
+	if (devices > QUEUE_PAIRS_MAX) {
+		if (netdev_ethtool_confine(port->device.name, port->queue_count, error) < 0)
+			return error->code;
+		devices = port->queue_count;
+	}
 	if (of_kernel(port))
 		netdev_interface_raise(dpdk.socket, port->device.name);
-	if (xdp)
-		netdev_xdp_prepare(port);
+	if (xdp && netdev_xdp_prepare(port, error) < 0)
+		return error->code;
 	port->pair_count = 0;
 	memset(port->pair_lost, 0, sizeof(port->pair_lost));
 	for (uint16_t i = 0; i < devices; i++) {
@@ -200,7 +198,7 @@ static int queue_pairs_open(struct port *port, struct netdev_error *error)
 		port->device_queues = (uint16_t)min_u64(port->pair_count, port->queue_count);
 	if (port->pair_count < port->device_queues)
 		return netdev_fail(error, -EIO, "%s has fewer queues than before", port->text);
-	return xdp ? netdev_xdp_start(port, dpdk.socket, error) : 0;
+	return xdp ? netdev_xdp_start(port, error) : 0;
 }
 
 /* A worker that loses its core while it puts a frame in does not make the others wait (RTS). */
@@ -238,6 +236,7 @@ static int queues_init(struct port *port)
 		dev->has_queue = q < port->device_queues;
 		dev->sender = &port->queue[q % port->device_queues];
 		dev->pool = netdev_process.pool[q];
+		dev->untried_buffers = netdev_watchdog_trial_size(dev);
 		if (!alone || port->wanted.local || port_is_udp(port)) {
 			dev->inbox = ring_make(port, "in", q);
 			if (!dev->inbox)
@@ -433,6 +432,8 @@ int netdev_dpdk_open(const struct netdev_dpdk_port *wanted, struct netdev **ret_
 	else
 		r = port_open(port, ret_error);
 	if (r < 0) {
+		if (port->xdp.has_attached)
+			xdp_filter_detach(port->device.name, port->wanted.ip);
 		free(port->udp.reader);
 		/* DPDK's part of the port, and memif's, remain until the process ends. */
 		if (!port_is_memif(port))
@@ -609,7 +610,7 @@ static bool queue_pairs_changed(struct port *port)
 		return false;
 	}
 	port->patience = WATCH_PATIENCE;
-	return netdev_interface_queues(port->device.name) != port->pair_count;
+	return netdev_ethtool_queues(port->device.name) != port->pair_count;
 }
 
 static void port_return(struct port *port)

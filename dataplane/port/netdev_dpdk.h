@@ -55,7 +55,7 @@ struct netdev_dpdk_options {
 	uint32_t buffers;      /* frame buffers of the process; 0: as many as these ports need */
 	enum netdev_memory memory;
 	uint16_t mtu; /* of all ports; above NETDEV_MTU_MAX, every buffer holds a jumbo frame */
-	const int *memory_node; /* of each queue's thread (numa_placement.h); NULL: any */
+	const int *memory_node;	       /* of each queue's thread (numa_placement.h); NULL: any */
 	const char *driver_args;       /* "DRIVER:NAME=VALUE,... DRIVER:...", or NULL; not copied */
 	void (*log)(const char *line); /* receives the drivers' messages, unless it is NULL */
 	bool verbose;		       /* include their debug messages */
@@ -70,15 +70,17 @@ struct netdev_dpdk_port {
 	uint16_t steered_shards; /* shards to steer with flow rules, if the NIC can; 0 disables them
 				  */
 	uint32_t ip;		 /* af_packet and af_xdp ignore other addresses, unless this is 0 */
-	uint8_t mac[6];	      /* memif only; all zero: a random one */
-	uint16_t queue_count; /* one per worker, 1..WORKERS_MAX */
-	uint16_t port_base;   /* UDP port of shard 0, for sharing in software */
-	uint16_t shard_count; /* udp: binds this many ports of `ip`, from port_base */
-	uint16_t descriptors; /* of each queue; 0: 1024 */
-	uint16_t vlan;	      /* frames leave and come with this tag; 0: without one */
-	bool local;	      /* with a netdev for programs of this machine */
-	bool wakes;	      /* who polls it will sleep (sleeper.h): a NIC has to interrupt */
-	bool keeps_filter;    /* af_xdp: netdev_dpdk_stop leaves the filter attached */
+	uint8_t mac[6];		 /* memif only; all zero: a random one */
+	uint16_t queue_count;	 /* one per worker, 1..WORKERS_MAX */
+	uint16_t port_base;	 /* UDP port of shard 0, for sharing in software */
+	uint16_t shard_count;	 /* udp: binds this many ports of `ip`, from port_base */
+	uint16_t descriptors;	 /* of each queue; 0: 1024 */
+	uint16_t vlan;		 /* frames leave and come with this tag; 0: without one */
+	bool local;		 /* with a netdev for programs of this machine */
+	bool wakes;		 /* who polls it will sleep (sleeper.h): a NIC has to interrupt */
+	bool keeps_filter;	 /* af_xdp: netdev_dpdk_stop leaves the filter attached */
+	bool avoids_zero_copy;	 /* af_xdp */
+	bool is_on_trial;	 /* a NIC or af_xdp port first sends each buffer of the pool once */
 };
 
 /*

@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "dataplane/port/hugepage.h"
+#include "dataplane/port/netdev_ethtool.h"
 #include "dataplane/port/nic_ids.h"
 
 #define EAL_MEGABYTES	    40u /* everything else DPDK allocates */
@@ -131,9 +132,10 @@ static int add_devices(struct netdev_eal *eal, const struct netdev_dpdk_options 
 
 		if (r < 0)
 			return r;
+		eal->xdp |= device.kind == NETDEV_AF_XDP_IF;
 		if (device.kind == NETDEV_AF_XDP_IF)
-			queues = netdev_interface_queues(device.name);
-		if (queues > QUEUE_PAIRS_MAX) /* opening the port reduces them */
+			queues = netdev_ethtool_queues(device.name);
+		if (queues > QUEUE_PAIRS_MAX) /* opening the port confines them */
 			queues = workers;
 		eal->buffers += netdev_plan_buffers(device.kind, workers, queues, 0);
 		if (device.kind != NETDEV_PCI_NIC && device.kind != NETDEV_VMBUS_NIC)
@@ -193,6 +195,8 @@ static int choose_memory(struct netdev_eal *eal, enum netdev_memory memory, cons
 
 static uint64_t megabytes_needed(const struct netdev_eal *eal, bool jumbo, uint64_t page_bytes)
 {
+	if (eal->xdp)
+		page_bytes = NETDEV_XDP_BUFFER_BYTES;
 	return EAL_MEGABYTES + eal->driver_megabytes +
 	       (netdev_plan_pool_bytes(eal->buffers, jumbo, page_bytes) >> 20);
 }
@@ -228,6 +232,10 @@ int netdev_eal_fill(struct netdev_eal *eal, const struct netdev_dpdk_options *op
 
 	if (r < 0)
 		return r;
+	if (eal->xdp && jumbo)
+		return netdev_fail(error, -EINVAL,
+				   "af_xdp: does not support an MTU of %u: use at most %u",
+				   options->mtu, NETDEV_MTU_MAX);
 	if (options->buffers != 0)
 		eal->buffers = options->buffers;
 	else if (options->device_count != 1 || strcmp(options->devices[0], "udp:") != 0)

@@ -17,6 +17,7 @@ struct netdev_eal {
 	uint16_t workers;
 	bool huge;	     /* they lie on huge pages */
 	bool hyperv, vfio;   /* a NIC is on Hyper-V's bus, or bound to vfio-pci */
+	bool xdp;	     /* a port is af_xdp: */
 	uint64_t vfio_pages; /* normal pages that vfio-pci must map */
 	char text[NETDEV_PORTS_MAX][NETDEV_ARGS_BYTES];
 	const char *driver_args;

@@ -3,8 +3,7 @@
 
 #include <stdio.h>
 
-#define DESCRIPTORS_MIN 512u  /* drivers raise what is less, none above this */
-#define XDP_FILL_FRAMES 2048u /* the AF_XDP driver hands over so many, whatever it is told */
+#define DESCRIPTORS_MIN 512u /* drivers raise what is less, none above this */
 #define WORKER_HOLDS	(4u * NETDEV_BURST)
 #define BUFFERS_ROUND	1024u
 
@@ -28,8 +27,11 @@ static const struct quirk {
 	{ "e1000_igb", .wakes = WORKERS_MAX },
 	/* With more, who polls a queue turns off the interrupt of the one before. */
 	{ "ixgbe", .wakes = 1 },
-	/* While its interrupt is off, it delays a lone frame until further frames arrive. */
-	{ "i40e", .wakes = 0 },
+	/*
+	 * While its interrupt is off, it delays a lone frame until further frames arrive. Without
+	 * the argument, it changes registers that the card's kernel ports share.
+	 */
+	{ "i40e", .wakes = 0, .arguments = ",support-multi-driver=1" },
 	{ "iavf", .wakes = WORKERS_MAX },
 	/* Its firmware lies in a file. Without that it does what we need, on one queue. */
 	{ "ice", .wakes = WORKERS_MAX, .arguments = ",safe-mode-support=1" },
@@ -132,7 +134,7 @@ static uint32_t driver_holds(enum netdev_kind kind, uint32_t descriptors)
 	case NETDEV_UDP:
 		return NETDEV_BURST;
 	case NETDEV_AF_XDP_IF:
-		return XDP_FILL_FRAMES + 2 * descriptors;
+		return NETDEV_XDP_FILL_FRAMES + 2 * descriptors;
 	case NETDEV_PCI_NIC:
 	case NETDEV_VMBUS_NIC:
 		return 3 * descriptors; /* vmxnet3 has two receive rings a queue */

@@ -19,6 +19,10 @@
 /* Data bytes of a buffer for jumbo frames. Some NICs round the size down to a multiple of 1 KiB. */
 #define NETDEV_JUMBO_BUFFER_BYTES 9216u
 
+/* With an af_xdp: port, each buffer and its headers fill an aligned block of this size. */
+#define NETDEV_XDP_BUFFER_BYTES 4096u
+#define NETDEV_XDP_FILL_FRAMES	2048u /* buffers that the driver gives to each socket */
+
 /* What a driver says of its device. */
 struct netdev_offer {
 	const char *driver;

@@ -11,6 +11,7 @@
 #include <rte_ethdev.h>
 #include <rte_malloc.h>
 #include <rte_mbuf.h>
+#include <rte_mbuf_pool_ops.h>
 #include <rte_version.h>
 
 #include "dataplane/port/netdev_plan.h"
@@ -18,6 +19,33 @@
 
 #define MARGIN_MIB     3u /* per NIC, and one more for each of its queues */
 #define MAPPINGS_LIMIT "/sys/module/vfio_iommu_type1/parameters/dma_entry_limit"
+
+/*
+ * Behind an IOMMU, Linux maps each 4 KiB of an AF_XDP socket's memory separately, and discards
+ * every buffer that crosses such a boundary. In huge pages, most buffers of an ordinary pool do.
+ */
+static struct rte_mempool *create_aligned(const char *name, uint32_t buffers, int node)
+{
+	const size_t bytes = (size_t)buffers * NETDEV_XDP_BUFFER_BYTES;
+	const struct rte_memzone *zone =
+		rte_memzone_reserve_aligned(name, bytes, node, 0, (unsigned)getpagesize());
+	uint32_t header_bytes = rte_mempool_calc_obj_size(0, RTE_MEMPOOL_F_NO_SPREAD, NULL);
+	struct rte_mempool *pool = rte_mempool_create_empty(
+		name, buffers, NETDEV_XDP_BUFFER_BYTES - header_bytes, NETDEV_CACHE_BUFFERS,
+		sizeof(struct rte_pktmbuf_pool_private), node, RTE_MEMPOOL_F_NO_SPREAD);
+
+	if (zone && pool &&
+	    rte_mempool_set_ops_byname(pool, rte_mbuf_best_mempool_ops(), NULL) == 0 &&
+	    rte_mempool_populate_virt(pool, zone->addr, bytes, zone->hugepage_sz, NULL, NULL) ==
+		    (int)buffers) {
+		rte_pktmbuf_pool_init(pool, NULL);
+		rte_mempool_obj_iter(pool, rte_pktmbuf_init, NULL);
+		return pool;
+	}
+	rte_mempool_free(pool);
+	(void)rte_memzone_free(zone);
+	return NULL;
+}
 
 static struct rte_mempool *create(uint32_t buffers, int node, uint16_t number)
 {
@@ -28,6 +56,8 @@ static struct rte_mempool *create(uint32_t buffers, int node, uint16_t number)
 
 	snprintf(name, sizeof(name), "frames%u", number);
 	/* A ring of 2^n slots holds one element fewer. */
+	if (netdev_process.has_xdp)
+		return create_aligned(name, buffers - 1, node);
 	return rte_pktmbuf_pool_create(name, buffers - 1, NETDEV_CACHE_BUFFERS, 0, bytes, node);
 }
 
@@ -134,40 +164,4 @@ int netdev_pool_check_mappings(uint64_t pages, struct netdev_error *error)
 			   "vfio-pci maps at most %llu normal pages, but the frame buffers need "
 			   "%llu: use huge pages or fewer workers, or raise " MAPPINGS_LIMIT,
 			   limit, (unsigned long long)pages);
-}
-
-/* Returns the bytes from `area` to the end of the pool, or 0 if the pool starts in another page. */
-static uint64_t extent_of(const struct rte_mempool *pool, uintptr_t area)
-{
-	const struct rte_mempool_memhdr *chunk;
-	uintptr_t start = UINTPTR_MAX, end = 0;
-
-	STAILQ_FOREACH(chunk, &pool->mem_list, next)
-	{
-		start = min_u64(start, (uintptr_t)chunk->addr);
-		end = max_u64(end, (uintptr_t)chunk->addr + chunk->len);
-	}
-	return start - area < (uintptr_t)getpagesize() ? end - area : 0;
-}
-
-/*
- * Before 24.11, the AF_XDP driver registers the number of buffers times their size with the kernel.
- * A pool is larger, because DPDK leaves a gap wherever a buffer would cross a page boundary. The
- * kernel never returns a buffer outside the registered area, so the port would run out of buffers.
- * The linker redirects the call here (--wrap), which substitutes the pool's real extent.
- */
-int __real_xsk_umem__create(void *umem, void *area, uint64_t bytes, void *fill, void *completion,
-			    const void *config);
-int __wrap_xsk_umem__create(void *umem, void *area, uint64_t bytes, void *fill, void *completion,
-			    const void *config);
-
-int __wrap_xsk_umem__create(void *umem, void *area, uint64_t bytes, void *fill, void *completion,
-			    const void *config)
-{
-	for (uint16_t w = 0; w < WORKERS_MAX; w++) {
-		bytes = extent_of(netdev_process.pool[w], (uintptr_t)area);
-		if (bytes != 0)
-			return __real_xsk_umem__create(umem, area, bytes, fill, completion, config);
-	}
-	return -EINVAL;
 }

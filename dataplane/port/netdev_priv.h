@@ -15,10 +15,10 @@
 #include "dataplane/port/netdev_dpdk.h"
 #include "dataplane/port/netdev_memif.h"
 #include "dataplane/port/netdev_udp.h"
+#include "dataplane/port/netdev_xdp.h"
 #include "dataplane/port/packet_socket.h"
 #include "dataplane/port/sleeper.h"
 #include "dataplane/port/watchdog.h"
-#include "dataplane/port/xdp_filter.h"
 
 #define LOCAL_QUEUE WORKERS_MAX /* of programs of this machine, behind the workers' */
 
@@ -29,6 +29,7 @@ struct rte_ring;
 extern struct netdev_process {
 	struct rte_mempool *pool[WORKERS_MAX]; /* by worker; one for all at a NUMA node */
 	bool barrier_missing; /* no membarrier(): the bursts pay for a fence each */
+	bool has_xdp;	      /* a port is af_xdp: */
 	uint16_t jumbo_mtu;   /* 0 without jumbo frames */
 	const char *driver_args;
 } netdev_process;
@@ -73,8 +74,10 @@ struct netdev {
 	uint32_t opened; /* port->opened, as seen last */
 	struct netdev_counters counters;
 	struct watchdog watchdog;
+	_Atomic uint32_t untried_buffers; /* see netdev_dpdk_port.is_on_trial */
 	/* Traffic of this device queue alone. netdev_dpdk_report reads it. */
 	_Atomic uint64_t rx_frames, rx_bytes, tx_frames, tx_bytes, tx_dropped, tx_jumbo;
+	_Atomic uint64_t rx_misdirected; /* frames for a shard that belongs to another queue */
 };
 
 struct port {
@@ -90,12 +93,7 @@ struct port {
 	struct memif_link memif;
 	struct packet_ring packet[QUEUE_PAIRS_MAX]; /* af_packet, by queue */
 	struct udp_port udp;
-	struct {
-		int socket[QUEUE_PAIRS_MAX];
-		bool has_filter; /* false if driver_args supplies the program */
-		enum port_xdp mode;
-		char refusal[XDP_FILTER_REFUSAL_BYTES]; /* why the mode is generic, or "" */
-	} xdp;
+	struct xdp_port xdp;
 	struct bond bond;
 	bool steered;		      /* flow rules are installed */
 	struct netdev_error fallback; /* otherwise, why not */
@@ -125,13 +123,6 @@ int netdev_port_probe(struct port *port, uint16_t pair, uint16_t *ret_device,
 /* Removes the closed device of an af_packet port, so that it can be created again. */
 void netdev_port_remove(const struct port *port);
 
-/*
- * Call these before and after setting up the queues of an af_xdp port. `at` is any IP socket.
- * netdev_xdp_start returns 0, or a negative errno with *error set.
- */
-void netdev_xdp_prepare(struct port *port);
-int netdev_xdp_start(struct port *port, int at, struct netdev_error *error);
-
 /* netdev_port_start: starts its devices. 0 or a negative errno. */
 int netdev_port_start(struct port *port);
 
@@ -147,6 +138,9 @@ void netdev_reconnect(struct netdev *dev, uint64_t now_ns);
 
 /* The part of netdev_maintain that runs the watchdog. Cables have keepalives instead. */
 void netdev_watchdog_run(struct netdev *dev, uint64_t now_ns);
+
+/* Returns how many buffers this queue sends while the port is on trial. */
+uint32_t netdev_watchdog_trial_size(const struct netdev *dev);
 
 /* Returns true if the watchdog of any queue reports a stall. Any thread may call this. */
 bool netdev_port_stalled(const struct port *port);

@@ -8,7 +8,7 @@
 
 #include "dataplane/port/netdev_priv.h"
 
-#define LINK_CHECK_NS 10000000u
+#define LINK_CHECK_NS  10000000u
 #define MAC_MASK       0xffffffffffffull /* of `identity`, and of a frame's first bytes */
 #define VLAN_ID_MASK   0xfffu
 #define VLAN_FRAME_MIN 18u
@@ -226,6 +226,13 @@ static void keep(struct netdev *dev, struct rte_mbuf *frame)
 	rte_pktmbuf_free(frame);
 }
 
+static void hand_off(struct netdev *dev, struct netdev *via, uint16_t owner, struct rte_mbuf *frame)
+{
+	if (via->port->steered && owner != LOCAL_QUEUE && via->port->queue[owner].sender != via)
+		tally(&via->rx_misdirected, 1);
+	inbox_put(dev, &dev->port->queue[owner], frame);
+}
+
 /*
  * Receives from `via`, which is `dev` or one of its cables, and returns up to `room` frames. Frames
  * for other workers are handed off regardless of `room`, so a slow worker cannot block them.
@@ -267,7 +274,7 @@ static uint32_t queue_receive(struct netdev *dev, struct netdev *via, struct net
 			uint16_t owner = owner_of(dev, frames[i]);
 
 			if (owner != dev->index) {
-				inbox_put(dev, &dev->port->queue[owner], frames[i]);
+				hand_off(dev, via, owner, frames[i]);
 				others |= 1u << owner;
 				continue;
 			}

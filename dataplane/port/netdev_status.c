@@ -26,6 +26,8 @@ void netdev_port_refresh(struct port *port)
 		more += now >= before ? now - before : now; /* a driver may reset its counter */
 		port->pair_lost[i] = now;
 	}
+	if (port->device.kind == NETDEV_AF_XDP_IF)
+		more += netdev_xdp_refresh(port);
 	if (port->bond.count > 0)
 		up = netdev_bond_refresh(&port->bond, &more);
 	atomic_store_explicit(&port->up, up, memory_order_relaxed);
@@ -46,11 +48,31 @@ static enum port_link link_of(const struct port *port)
 
 	if (!port->queue[0].link_up)
 		return PORT_DOWN;
-	if (netdev_port_stalled(port))
+	if (netdev_port_stalled(port) || port->xdp.is_faulty)
 		return PORT_STALLED;
 	if (!port_is_cable(port) || health == CABLE_UP)
 		return PORT_UP;
 	return health == CABLE_MISWIRED ? PORT_MISWIRED : PORT_SILENT;
+}
+
+/* A NIC may accept flow rules without applying them. RSS misdirects at least half of the frames. */
+static bool ignores_rules(const struct port *port)
+{
+	uint64_t received = 0, misdirected = 0;
+
+	for (uint16_t q = 0; q < port->device_queues; q++) {
+		received += port->queue[q].rx_frames;
+		misdirected += port->queue[q].rx_misdirected;
+	}
+	return misdirected > NETDEV_BURST + received / 8;
+}
+
+static const char *fallback_of(const struct port *port)
+{
+	if (port->xdp.refusal[0])
+		return port->xdp.refusal;
+	return ignores_rules(port) ? "the NIC has accepted the flow rules, but does not apply them"
+				   : port->fallback.text;
 }
 
 static enum port_steering steering_of(const struct port *port)
@@ -59,7 +81,7 @@ static enum port_steering steering_of(const struct port *port)
 		return PORT_STEERING_NONE;
 	if (port->device_queues == 1)
 		return PORT_STEERING_SOFTWARE;
-	return port->steered ? PORT_STEERING_FLOW : PORT_STEERING_RSS;
+	return port->steered && !ignores_rules(port) ? PORT_STEERING_FLOW : PORT_STEERING_RSS;
 }
 
 static void describe(const struct port *port, struct port_stats *s)
@@ -71,11 +93,12 @@ static void describe(const struct port *port, struct port_stats *s)
 				   .peer_ip = port->cable.config.peer_ip,
 				   .mtu = port->wire_mtu,
 				   .queues = port->device_queues,
+				   .zero_copy_failed = port->wanted.avoids_zero_copy,
+				   .rx_fill_empty = port->xdp.fill_empty,
 				   .rx_dropped = port->lost };
 	snprintf(s->device, sizeof(s->device), "%.63s", port->bond.count > 0 ? "bond" : port->text);
 	snprintf(s->driver, sizeof(s->driver), "%s", port->driver);
-	snprintf(s->fallback, sizeof(s->fallback), "%.95s",
-		 port->xdp.refusal[0] ? port->xdp.refusal : port->fallback.text);
+	snprintf(s->fallback, sizeof(s->fallback), "%.95s", fallback_of(port));
 	for (uint16_t q = 0; q < port->device_queues; q++) {
 		const struct netdev *dev = &port->queue[q];
 
@@ -85,6 +108,7 @@ static void describe(const struct port *port, struct port_stats *s)
 		s->tx_bytes += dev->tx_bytes;
 		s->tx_dropped += dev->tx_dropped;
 		s->tx_jumbo += dev->tx_jumbo;
+		s->is_on_trial |= dev->untried_buffers > 0;
 	}
 }
 

@@ -3,7 +3,6 @@
 #define ALLOW_EXPERIMENTAL_API /* for rte_eth_dev_conf_get */
 #include <net/if.h>
 #include <sys/epoll.h>
-#include <sys/select.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -23,19 +22,6 @@ static int interrupt_of(const struct queue_pair *pair)
 	return rte_eth_dev_rx_intr_ctl_q_get_fd(pair->device, pair->queue);
 }
 
-/* An AF_XDP socket does not reveal its interface, so skip the sockets of earlier ports. */
-static int xdp_socket_claim(void)
-{
-	static fd_set claimed;
-	int fd = netdev_socket_after(-1, AF_XDP, 0);
-
-	while (fd >= 0 && FD_ISSET(fd, &claimed))
-		fd = netdev_socket_after(fd, AF_XDP, 0);
-	if (fd >= 0)
-		FD_SET(fd, &claimed);
-	return fd;
-}
-
 /* Finds, for each queue pair, a descriptor that becomes readable on receive, or -1. */
 static void descriptors_find(const struct port *port, int fd[QUEUE_PAIRS_MAX])
 {
@@ -48,7 +34,7 @@ static void descriptors_find(const struct port *port, int fd[QUEUE_PAIRS_MAX])
 			last = fd[i] = netdev_socket_after(last, AF_PACKET, interface);
 			break;
 		case NETDEV_AF_XDP_IF:
-			fd[i] = xdp_socket_claim();
+			fd[i] = port->xdp.socket[i].fd;
 			break;
 		case NETDEV_PCI_NIC:
 			fd[i] = interrupt_of(&port->pair[i]);

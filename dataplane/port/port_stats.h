@@ -17,7 +17,7 @@ enum port_link {
 	PORT_SILENT,   /* has a carrier, but the peer or LACP partner does not respond */
 	PORT_MISWIRED, /* the cable leads to another node */
 	PORT_MISSING,  /* the device was absent or failed at startup */
-	PORT_STALLED,  /* has a carrier, but the NIC transmits nothing (watchdog.h) */
+	PORT_STALLED,  /* has a carrier, but transmits nothing, or has lost its buffers */
 };
 
 /* How a frame reaches the worker that owns its shard. */
@@ -47,7 +47,11 @@ struct port_stats {
 	uint8_t role, link, steering; /* the enums above */
 	bool failed;		      /* the port has not worked for a second or more */
 	uint8_t xdp;		      /* enum port_xdp */
-	uint8_t reserved[35];
+	bool is_on_trial;	      /* it has not yet sent each buffer of the pool */
+	bool zero_copy_failed;	      /* af_xdp: copies frames for that reason */
+	uint8_t reserved_bytes[1];
+	uint64_t rx_fill_empty; /* af_xdp: how often the kernel found no buffer for the NIC */
+	uint8_t reserved[24];
 };
 
 static inline bool port_stats_works(const struct port_stats *s)

@@ -199,7 +199,11 @@ void xdp_filter_detach(const char *interface, uint32_t ip)
 		(void)replace(index, old, name_of(ip, name), -1, &unused);
 }
 
-bool xdp_filter_is_native(const char *interface)
+enum port_xdp xdp_filter_mode(const char *interface)
 {
-	return find_attached((int)if_nametoindex(interface)).mode == XDP_FLAGS_DRV_MODE;
+	struct attached program = find_attached((int)if_nametoindex(interface));
+
+	if (program.id == 0)
+		return PORT_XDP_NONE;
+	return program.mode == XDP_FLAGS_DRV_MODE ? PORT_XDP_NATIVE : PORT_XDP_GENERIC;
 }

@@ -35,7 +35,8 @@ int xdp_filter_attach(const struct xdp_filter *f, const char *interface,
 /* Removes the filter for this address if the interface has it. Any other program stays. */
 void xdp_filter_detach(const char *interface, uint32_t ip);
 
-/* Returns whether the interface's driver runs an XDP program. */
-bool xdp_filter_is_native(const char *interface);
+/* Returns PORT_XDP_NATIVE or PORT_XDP_GENERIC if the interface has any program, else PORT_XDP_NONE.
+ */
+enum port_xdp xdp_filter_mode(const char *interface);
 
 #endif

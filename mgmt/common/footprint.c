@@ -84,18 +84,21 @@ static uint64_t frame_bytes(const struct config *c)
 	const char *devices[CONFIG_DEVICES_MAX];
 	uint32_t count = config_devices(c, devices), buffers = 0;
 	uint16_t workers = (uint16_t)c->cpu_workers;
+	uint64_t page_bytes = (uint64_t)getpagesize();
 
-	for (uint32_t i = 0; i < count; i++)
-		if (config_is_nic(devices[i]))
+	for (uint32_t i = 0; i < count; i++) {
+		if (config_is_nic(devices[i])) {
 			buffers += netdev_plan_buffers(NETDEV_PCI_NIC, workers, workers, 0);
-		else if (strncmp(devices[i], "af_xdp:", strlen("af_xdp:")) == 0)
+		} else if (strncmp(devices[i], "af_xdp:", strlen("af_xdp:")) == 0) {
 			buffers += netdev_plan_buffers(NETDEV_AF_XDP_IF, workers, workers, 0);
+			page_bytes = NETDEV_XDP_BUFFER_BYTES;
+		}
+	}
 	if (config_is_udp(c))
 		buffers += netdev_plan_buffers(NETDEV_UDP, workers, workers, 0);
 	if (!config_is_udp(c) || count > 1)
 		buffers = max_u32(buffers, NETDEV_BUFFERS_DEFAULT);
-	return netdev_plan_pool_bytes(buffers, c->net_mtu > NETDEV_MTU_MAX,
-				      (uint64_t)getpagesize());
+	return netdev_plan_pool_bytes(buffers, c->net_mtu > NETDEV_MTU_MAX, page_bytes);
 }
 
 struct footprint footprint_with(const struct config *c, uint64_t shards, bool is_raft)

@@ -12,3 +12,4 @@ mgmt_sources += files('backup_clock.c', 'deletion_event.c', 'feedback.c', 'pages
   'footprint.c', '../../dataplane/port/hugepage.c', '../../dataplane/port/netdev_plan.c')
 mgmt_sources += files('edit_distance.c', 'log_fields.c', 'log_queue.c')
 mgmt_sources += files('gateway_table.c', 'host_routes.c', 'service_address.c', 'service_link.c')
+mgmt_sources += files('device_trial.c')

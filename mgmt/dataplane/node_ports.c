@@ -8,6 +8,7 @@
 #include "dataplane/numa_placement.h"
 #include "dataplane/port/cable.h"
 #include "dataplane/port/netdev_device.h"
+#include "mgmt/common/device_trial.h"
 #include "mgmt/common/log.h"
 #include "mgmt/common/pages.h"
 #include "mgmt/dataplane/node_priv.h"
@@ -158,6 +159,8 @@ static int open_port(struct node *node, const struct devices *found, uint32_t in
 		.wakes = node->idle == IDLE_WAIT,
 		.local = node->has_local,
 		.keeps_filter = true, /* cairnd removes it */
+		.avoids_zero_copy = port_suspension_avoids_zero_copy(c, found->name[index]),
+		.is_on_trial = !peer && device_trial_is_requested(c),
 	};
 
 	if (c->net_steering == CONFIG_STEERING_AUTO)
@@ -316,7 +319,7 @@ static void restart_if_dead(struct node *node, bool lost)
 		port_restart_condition(node->config->net_device, node->region->port);
 	const char *reason =
 		condition == PORT_CONDITION_STALLED
-			? "the link is up, but the device transmits nothing"
+			? "the link is up, but the device has stopped delivering frames"
 			: "the link stays down, which a reset of the NIC may have caused";
 
 	if (node->port_lost ||
@@ -333,12 +336,32 @@ static void restart_if_dead(struct node *node, bool lost)
 		  lost ? "a device was reset, removed or reconfigured" : reason);
 }
 
+/*
+ * In zero-copy mode, the host's own frames need the node's buffers too. A stalled port therefore
+ * returns its queues to the kernel without any delay, and continues with copies.
+ */
+static void leave_zero_copy(struct node *node)
+{
+	const struct port_stats *stats = node->region->port;
+
+	for (const struct port_stats *s = stats; s < stats + PORT_STATS_MAX; s++) {
+		if (node->port_lost || s->xdp != PORT_XDP_ZERO_COPY || s->link != PORT_STALLED)
+			continue;
+		node->port_lost = true;
+		port_suspension_suspend_zero_copy(node->config, s->device);
+		log_event(
+			LOG_LEVEL_WARNING, "port_restart", "device=%s reason=\"%s\"", s->device,
+			"zero-copy mode has stopped delivering frames, so the node will copy them");
+	}
+}
+
 void node_ports_watch(struct node *node)
 {
 	enum netdev_presence presence = netdev_dpdk_watch();
 	bool missing = presence != NETDEV_PRESENT;
 
 	publish(node);
+	leave_zero_copy(node);
 	restart_if_dead(node, presence == NETDEV_LOST);
 	if (missing == node->port_missing)
 		return;

@@ -61,6 +61,16 @@ bool port_suspension_applies(const struct config *c, const char *device)
 	return has_mark(c, device, "suspended");
 }
 
+void port_suspension_suspend_zero_copy(const struct config *c, const char *device)
+{
+	set_mark(c, device, "copies");
+}
+
+bool port_suspension_avoids_zero_copy(const struct config *c, const char *device)
+{
+	return has_mark(c, device, "copies");
+}
+
 void port_suspension_clear(const struct config *c)
 {
 	const char *devices[CONFIG_DEVICES_MAX];

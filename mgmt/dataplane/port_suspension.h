@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Keeps a failing bond member or cable port from restarting the dataplane again and again. Files in
- * the runtime directory tell the next process to start without it. They expire after
- * PORT_SUSPENSION_S.
+ * Keeps a failing bond member, cable port or zero-copy mode from restarting the dataplane again and
+ * again. Files in the runtime directory tell the next process to start without it. They expire
+ * after PORT_SUSPENSION_S.
  */
 #ifndef CAIRN_MGMT_DATAPLANE_PORT_SUSPENSION_H
 #define CAIRN_MGMT_DATAPLANE_PORT_SUSPENSION_H
@@ -22,6 +22,10 @@ bool port_suspension_try_next_member(const struct config *c);
 
 /* Never returns true for all devices of the main port. */
 bool port_suspension_applies(const struct config *c, const char *device);
+
+/* After a failure in zero-copy mode, the next process makes an af_xdp: device copy its frames. */
+void port_suspension_suspend_zero_copy(const struct config *c, const char *device);
+bool port_suspension_avoids_zero_copy(const struct config *c, const char *device);
 
 void port_suspension_clear(const struct config *c);
 

@@ -296,6 +296,10 @@ const struct metric metrics[] = {
 	  "Bytes received on the port.", NULL },
 	{ NULL, "cairn_port_receive_drops_total", METRIC_COUNTER, "", "device", NULL,
 	  "Incoming frames that the NIC or kernel dropped.", NULL },
+	{ NULL, "cairn_port_fill_ring_empty_total", METRIC_COUNTER, "", "device", NULL,
+	  "Times that the kernel found no free buffer for an af_xdp: port. With a receive ring of "
+	  "2,048 or more descriptors, this is normal.",
+	  NULL },
 	{ NULL, "cairn_port_sent_frames_total", METRIC_COUNTER, "", "device", NULL,
 	  "Frames sent on the port.", NULL },
 	{ NULL, "cairn_port_sent_bytes_total", METRIC_COUNTER, "bytes", "device", NULL,

@@ -12,6 +12,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "dataplane/port/netdev_ethtool.h"
 #include "dataplane/port/netdev_plan.h"
 #include "replication/core/time_units.h"
 
@@ -24,9 +25,8 @@ static atomic_bool is_claimed;
 /* There are enough buffers for a busy handle even if the queues of all idle handles are full. */
 static uint32_t buffers_needed(const struct dpdk_config *c)
 {
-	uint16_t queues = c->device.kind == NETDEV_AF_XDP_IF
-				  ? netdev_interface_queues(c->device.name)
-				  : c->handles;
+	uint16_t queues = c->device.kind == NETDEV_AF_XDP_IF ? netdev_ethtool_queues(c->device.name)
+							     : c->handles;
 	uint32_t device = netdev_plan_buffers(c->device.kind, c->handles, queues, 0);
 	uint32_t rings = (2u * c->handles + 1) * NETDEV_HANDOFF_RING;
 	uint32_t handle = STACK_QUEUE_PACKETS + STACK_HELD_FRAMES +

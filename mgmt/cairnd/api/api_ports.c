@@ -11,6 +11,8 @@ static const struct counter {
 	{ "rx_frames", "cairn_port_received_frames_total", offsetof(struct port_stats, rx_frames) },
 	{ "rx_bytes", "cairn_port_received_bytes_total", offsetof(struct port_stats, rx_bytes) },
 	{ "rx_dropped", "cairn_port_receive_drops_total", offsetof(struct port_stats, rx_dropped) },
+	{ "rx_fill_empty", "cairn_port_fill_ring_empty_total",
+	  offsetof(struct port_stats, rx_fill_empty) },
 	{ "tx_frames", "cairn_port_sent_frames_total", offsetof(struct port_stats, tx_frames) },
 	{ "tx_bytes", "cairn_port_sent_bytes_total", offsetof(struct port_stats, tx_bytes) },
 	{ "tx_dropped", "cairn_port_send_drops_total", offsetof(struct port_stats, tx_dropped) },
@@ -71,6 +73,13 @@ void api_ports_warn(const struct api_view *view, json_t *list)
 	char ip[16];
 
 	for (uint32_t i = 0; port_at(view, i, &s); i++) {
+		if (s.zero_copy_failed) {
+			problem_set(&p, PROBLEM_ZERO_COPY_FAILED,
+				    "%s copies its frames, because it stopped delivering them in "
+				    "zero-copy mode",
+				    s.device);
+			must(json_array_append_new(list, api_problem(&p)) == 0);
+		}
 		if (!s.failed)
 			continue;
 		if (s.role == PORT_CABLE)

@@ -9,6 +9,7 @@
 #include "mgmt/cairnd/config/config_change.h"
 #include "mgmt/cairnd/daemon/daemon.h"
 #include "mgmt/common/ctl_proto.h"
+#include "mgmt/common/device_trial.h"
 #include "mgmt/common/log.h"
 #include "replication/core/time_units.h"
 
@@ -23,6 +24,8 @@
 static void note_changes(struct config_trial *t, const json_t *changes)
 {
 	t->dataplane = config_change_needs_restart(changes);
+	t->device =
+		config_change_has(changes, "net.device") || config_change_has(changes, "net.bond_");
 	t->gateway = config_change_has(changes, "redis.");
 	t->hosted = config_change_has(changes, "hosted.");
 	t->metrics = config_change_has(changes, "metrics.");
@@ -45,6 +48,7 @@ static void activate(struct daemon *d)
 	t->working_since_ns = 0;
 	if (t->gateway)
 		supervise_stop(&d->redis.supervisor, now_ns);
+	device_trial_request(&d->config, t->device && t->phase == CONFIG_TRIAL_TRYING);
 	daemon_reload(d);
 	if (t->dataplane && !stopped && !d->leaving)
 		(void)daemon_command(d, DAEMON_RESTART); /* the poll reports a failure */
@@ -94,6 +98,7 @@ static void commit(struct daemon *d)
 	if (rc == 0)
 		rc = config_file_end_trial(&f, false, &t->failure);
 	config_file_close(&f);
+	device_trial_request(&d->config, false);
 	t->phase = CONFIG_TRIAL_IDLE;
 	if (rc < 0)
 		revert(d);
@@ -264,6 +269,11 @@ static bool hosts_work(const struct daemon *d)
 	return true;
 }
 
+static bool is_unproven(const struct port_stats *port)
+{
+	return port->link == PORT_STALLED || (port->is_on_trial && port_stats_works(port));
+}
+
 /* Returns what does not work with the current settings yet, or NULL. */
 static const char *find_missing(const struct daemon *d, const struct api_view *view)
 {
@@ -271,6 +281,8 @@ static const char *find_missing(const struct daemon *d, const struct api_view *v
 
 	if (t->dataplane && !dataplane_works(d, view))
 		return "the node";
+	if (t->device && view->region && !view->foreign && is_unproven(&view->region->port[0]))
+		return "the network device";
 	if (!hosts_work(d))
 		return "a hosted database";
 	if (t->gateway && !gateway_works(d))

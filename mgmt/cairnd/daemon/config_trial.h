@@ -23,6 +23,7 @@ struct config_trial {
 	enum config_trial_phase phase;
 	bool dataplane, gateway, metrics, control; /* what the change restarts or reopens */
 	bool hosted;				   /* [hosted] changes */
+	bool device;				   /* the main port changes */
 	bool needs_confirmation;	/* the caller sets this after config_trial_begin */
 	int old_dataplane, old_gateway; /* the processes that must be replaced */
 	struct trial_services before;

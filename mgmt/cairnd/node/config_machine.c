@@ -50,6 +50,8 @@ static int check_port(const struct config_check *k)
 			return 0;
 		config_check_fail(k, "net.device", PROBLEM_NIC_UNUSABLE, "\"device\" = \"%s\": %s",
 				  device, error.text);
+		if (error.code == -ENOTSUP)
+			return problem_cure(k->p, "choose one of the devices in the message");
 		return problem_cure(k->p,
 				    "run the check and start the node as the user that cairnd "
 				    "normally runs as");

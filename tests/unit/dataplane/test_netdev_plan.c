@@ -11,6 +11,7 @@
 #include <cmocka.h>
 
 #include "dataplane/port/hugepage.h"
+#include "dataplane/port/netdev_ethtool.h"
 #include "dataplane/port/netdev_plan.h"
 
 #define HUGE_BYTES (2ull << 20)
@@ -62,7 +63,7 @@ static void what_drivers_are_told(void **state)
 {
 	(void)state;
 	assert_string_equal(netdev_plan_arguments("ice"), ",safe-mode-support=1");
-	assert_string_equal(netdev_plan_arguments("i40e"), "");
+	assert_string_equal(netdev_plan_arguments("i40e"), ",support-multi-driver=1");
 	assert_string_equal(netdev_plan_arguments("iavf"), "");
 	assert_string_equal(netdev_plan_arguments(NULL), "");
 }
@@ -223,7 +224,7 @@ static void interfaces(void **state)
 	assert_int_equal(link.mtu, NETDEV_JUMBO_MTU_MAX); /* it says 65536 */
 	assert_int_equal(netdev_interface_read(at, "cairn-none0", &link), -ENODEV);
 	assert_int_equal(netdev_interface_read(at, "a-name-that-is-too-long", &link), -ENODEV);
-	assert_int_equal(netdev_interface_queues("lo"), 1);
+	assert_int_equal(netdev_ethtool_queues("lo"), 1);
 	close(at);
 }
 
