@@ -1,11 +1,11 @@
 # shellcheck shell=bash
 # SPDX-License-Identifier: Apache-2.0
 # Sourced by the image scripts: a private apt for Debian 13, independent of the host's release.
-# The caller sets $arch and a temporary directory $work.
+# The caller sets $arch and a temporary directory $work, and may set $backports to add that suite.
 suite=trixie
 # shellcheck disable=SC2034 # for the bill of materials
 distribution=debian-13
-cache=${CAIRN_CACHE:-/var/cache/cairn}/image-$suite-${arch:?}
+cache=${CAIRN_CACHE:-/var/cache/cairn}/image-$suite${backports:+-backports}-${arch:?}
 
 # quietly COMMAND...: shows the output only if the command fails.
 quietly() {
@@ -45,6 +45,7 @@ debian_init() {
 	mkdir -p "$cache"/{lists,archives}/partial
 	: > "$work/status"
 	printf '%s main non-free-firmware\n' "$entry $mirror $suite" \
+		${backports:+"$entry $mirror $suite-backports"} \
 		"$entry ${security:-${mirror%/}-security} $suite-security" > "$work/sources.list"
 	cmp -s "$work/sources.list" "$cache/updated" &&
 		[ -n "$(find "$cache/updated" -mmin -1440)" ] && return 0

@@ -35,6 +35,8 @@ declare -A dependencies=(
 	[guest]="qemu-system-x86=qemu-system-x86_64 ovmf=- busybox-static=busybox cpio xz-utils=xz
 		openssh-client=ssh efibootmgr swtpm cryptsetup-bin=cryptsetup
 		efitools=sign-efi-sig-list"
+	[drivers]="cpio debian-archive-keyring=- iproute2=ip ethtool"
+	[volumes]="btrfs-progs=mkfs.btrfs xfsprogs=mkfs.xfs e2fsprogs=mkfs.ext4 dmsetup"
 	[cross]="gcc-aarch64-linux-gnu=aarch64-linux-gnu-gcc mmdebstrap
 		g++-aarch64-linux-gnu=aarch64-linux-gnu-g++ qemu-user-static=qemu-aarch64-static"
 	[package]="debhelper=dh git"

@@ -14,6 +14,10 @@ def with_libraries(program):
             **{library: library for library in re.findall(r"/\S+", linked.stdout)}}
 
 
+def read_module(path):
+    return lzma.decompress(path.read_bytes()) if path.suffix == ".xz" else path.read_bytes()
+
+
 def pack_files(lab, files, kernel, modules):
     """`files` maps paths in the guest to their sources.
 
@@ -27,9 +31,7 @@ def pack_files(lab, files, kernel, modules):
         shutil.copy(source, target)
     found = {path.name.partition(".")[0]: path for path in kernel.rglob("*.ko*")}
     for i, path in enumerate(found[name] for name in modules if name in found):
-        data = path.read_bytes()
-        (root / f"mod/{i:02}.ko").write_bytes(lzma.decompress(data) if path.suffix == ".xz"
-                                              else data)
+        (root / f"mod/{i:02}.ko").write_bytes(read_module(path))
     subprocess.run("find . | cpio -o -H newc --quiet > ../initrd", shell=True, cwd=root, check=True)
 
 

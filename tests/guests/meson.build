@@ -23,5 +23,6 @@ if host_machine.cpu_family() == 'x86_64' and get_option('b_sanitize') == 'none'
   endforeach
 endif
 if not meson.is_cross_build()
+  test('driver_table', python, args: files('drivers/table.py'), suite: 'unit')
   test('promises', python, args: [files('promises_test.py'), cairn_check], suite: 'unit')
 endif

@@ -50,14 +50,14 @@ def epoch(lab):
 
 
 @contextlib.contextmanager
-def load(lab, prefix):
+def load(lab, prefix, pause_seconds=0.05):
     """Writes continuously, and finally reads every write back from all three nodes.
 
     Yields a function that waits until further writes have been acknowledged."""
     written, failures, stop = {}, [], threading.Event()
 
     def write():
-        while not failures and not stop.wait(0.05):
+        while not failures and not stop.wait(pause_seconds):
             keys = [f"{prefix}{len(written) + i}" for i in range(16)]
             batch = {key: key.ljust(700, ".") for key in keys}
             done = lab.ctl("kv", "import", "-", "--retry",

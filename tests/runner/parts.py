@@ -124,6 +124,24 @@ def first_day(runner):
                  "run tests/guests/first_day.py .build/release .build/image/cairn-amd64.img")
 
 
+def run_rig(runner, summary, arguments, builds=""):
+    runner.check(summary, f"{builds}build release product perf/check/cairn-check && "
+                 f"run tests/guests/drivers/{arguments}")
+
+
+def drivers(runner):
+    run_rig(runner, "a node on emulated NICs", "rig.py .build/release")
+
+
+def drivers_arm64(runner):
+    run_rig(runner, "an arm64 node on emulated NICs", "rig.py .build/release --guest .build/arm64",
+            builds="build arm64 product && ")
+
+
+def volumes(runner):
+    run_rig(runner, "power cuts on seven storage stacks", "volumes.py .build/release")
+
+
 def container(runner):
     runner.check("one and three containers under runc",
                  f"build_container && run tests/container/run.py {CONTAINER_IMAGE}")
@@ -203,6 +221,12 @@ if X86:
                                after=kubernetes)
     PARTS["guests"] = Part("a cluster booted from the appliance image",
                            "lab network package guest image", root=True, build="", after=guests)
+    PARTS["drivers"] = Part("kernel bypass with the drivers of Linux and DPDK", "lab drivers",
+                            root=True, build="", after=drivers)
+    PARTS["drivers-arm64"] = Part("two of those cases on arm64", "lab drivers cross", root=True,
+                                  build="", after=drivers_arm64)
+    PARTS["volumes"] = Part("the log on file systems and mapped devices", "lab drivers volumes",
+                            root=True, build="", after=volumes)
     PARTS["first-day"] = Part("installation, kernel bypass and a report on three appliances",
                               "lab network package guest image browser", root=True, build="",
                               after=first_day)
