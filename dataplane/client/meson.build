@@ -2,7 +2,7 @@
 # client_core is the client protocol without I/O. libcairn adds sockets and the public API.
 client_core_sources = files('core/identity_reset.c', 'core/body.c', 'core/bundler.c',
   'core/client_scan.c', 'core/core.c', 'core/datagram_max.c', 'core/input.c', 'core/locked_reads.c', 'core/peers.c',
-  'core/push.c', 'core/merge.c', 'core/retry.c', 'core/route.c', 'core/secure.c', 'core/submit.c', 'core/watch/watch.c', 'core/watch/watch_cut.c', 'core/watch/watch_expiry.c', 'core/watch/watch_keys.c', 'core/watch/watch_lane.c', 'core/wheel.c',
+  'core/push.c', 'core/merge.c', 'core/retry.c', 'core/route.c', 'core/secure.c', 'core/submit.c', 'core/watch/watch.c', 'core/watch/watch_cut.c', 'core/watch/watch_expiry.c', 'core/watch/watch_keys.c', 'core/watch/watch_lane.c', 'core/watch/watch_renewal.c', 'core/wheel.c',
   'core/txn/txn.c', 'core/txn/txn_check.c', 'core/txn/locks/txn_consult.c', 'core/txn/txn_commit.c', 'core/txn/locks/txn_combine.c', 'core/txn/locks/txn_lock.c', 'core/txn/txn_many.c', 'core/txn/txn_program.c', 'core/txn/txn_read.c', 'core/txn/locks/txn_record.c', 'core/txn/locks/txn_resolve.c', 'core/txn/txn_sequenced.c')
 client_core_sources += files('core/marks.c', 'core/pacing.c')
 client_core_sources += files('core/client_range.c', 'core/paths.c', 'core/txn/txn_attempt.c', 'core/txn/txn_charge.c', 'core/txn/txn_route.c',

@@ -256,6 +256,16 @@ void feed_expire(struct feed *f, uint64_t now_ns)
 			return;
 }
 
+bool feed_renew(struct feed *f, struct topic *t, uint64_t now_ns)
+{
+	if (t->start < f->reset[t->shard])
+		return false;
+	t->used_ns = now_ns;
+	TAILQ_REMOVE(&f->lru, t, lru);
+	TAILQ_INSERT_TAIL(&f->lru, t, lru);
+	return true;
+}
+
 static struct topic *create(struct feed *f, const struct topic *fields)
 {
 	struct topic *t = LIST_FIRST(&f->free);

@@ -88,6 +88,9 @@ void feed_init(struct feed *f, void *mem, uint32_t capacity, const struct store 
 struct topic *feed_topic(struct feed *f, uint16_t shard, const struct wire_message *request,
 			 const struct client_addr *from, uint64_t now_ns);
 
+/* Counts as a request for the topic. Returns false instead if its cursors have become invalid. */
+bool feed_renew(struct feed *f, struct topic *t, uint64_t now_ns);
+
 /*
  * Returns a topic of a full table that should give way to a new one of this client, or NULL. Its
  * owner's host has more than twice as many topics as the client's host or, on the same host, its

@@ -14,16 +14,20 @@
 struct watcher {
 	TAILQ_ENTRY(watcher) link; /* in topic.waiting, feed.ready or watchers.free */
 	TAILQ_ENTRY(watcher) held;
+	LIST_ENTRY(watcher) by_id;
 	struct topic *topic;
 	uint64_t session, request, cursor, due_ns;
 	struct client_addr from;
+	uint32_t keys_version; /* of the key file that has admitted it */
+	uint8_t hold_ms;
 };
 
 struct watchers {
 	struct write_pause writes;
 	struct watcher_list held; /* oldest first */
 	struct watcher_list free;
-	struct watcher *unused, *end; /* untouched memory, which refills `free` */
+	struct watcher *unused, *end;		    /* untouched memory, which refills `free` */
+	LIST_HEAD(watcher_bucket, watcher) * by_id; /* as many as the feed's capacity */
 	struct feed feed;
 	/* New transactions are refused until pause_end_ns, for at most a part of each cycle. */
 	uint64_t pause_end_ns, cycle_end_ns;

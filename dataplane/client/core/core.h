@@ -184,6 +184,7 @@ struct client_op {
 	 * CHANGES, which the node may hold for hold_ms. A shard may have SESSION_WINDOW polls.
 	 */
 	bool watch, poll;
+	bool renews; /* sends a SCAN as CHANGES too, but with the ID of a read */
 	uint8_t hold_ms; /* without `poll`: is added to each wait before the request is repeated */
 	uint8_t owner;	 /* enum client_owner */
 	/*

@@ -105,6 +105,7 @@ static void op_begin(struct op *op, const struct client_op *submitted)
 	op->watch = submitted->watch;
 	op->owner = submitted->owner;
 	op->poll = submitted->poll;
+	op->renews = submitted->renews;
 	op->many = submitted->many;
 	op->hold_ms = submitted->hold_ms;
 	if ((op->txn || op->watch) && op->type == WIRE_GET) {

@@ -22,6 +22,30 @@
 #define CHANGES_ALL    0x02u /* with CHANGES_LOCKS: reports every update other than an expiry */
 
 /*
+ * A request with CHANGES_RENEW is no poll either. Its value lists polls of the same session, each
+ * by the low bits of its request ID. The node restarts the holds of those that it is still holding,
+ * and lists them in its response. The key is that of any of those polls.
+ */
+#define CHANGES_RENEW	 0x20u
+#define CHANGES_ID_BYTES 3u
+
+static inline uint32_t changes_short_id(uint64_t request)
+{
+	return (uint32_t)request & ((1u << 8 * CHANGES_ID_BYTES) - 1);
+}
+
+static inline uint32_t changes_load_id(const uint8_t *in)
+{
+	return load_u16(in) | (uint32_t)in[2] << 16;
+}
+
+static inline void changes_store_id(uint8_t *out, uint64_t request)
+{
+	store_u16(out, (uint16_t)request);
+	out[2] = (uint8_t)(request >> 16);
+}
+
+/*
  * A request with CHANGES_ALL and a value is no poll, but pauses the shard's writes on all nodes.
  * The value is a u32 ID and a u32 duration in microseconds. A duration of 0 ends the pause with
  * that ID.

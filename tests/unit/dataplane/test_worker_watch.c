@@ -354,6 +354,74 @@ static void watches_that_cannot_wait_stay_at_their_node(void **state)
 	assert_int_equal(watch_gaps(w), gaps);
 }
 
+static uint64_t idle_requests(uint64_t ms)
+{
+	const uint64_t before = client_core_counters(core)->requests_sent;
+
+	for (uint64_t end_ns = rig.now_ns + ms * MS; rig.now_ns < end_ns;)
+		turn(false);
+	return client_core_counters(core)->requests_sent - before;
+}
+
+static void open_idle_watches(struct watch **all, uint32_t count)
+{
+	char key[16];
+
+	for (uint32_t i = 0; i < count; i++) {
+		snprintf(key, sizeof(key), "%02u", i);
+		all[i] = open_watch(key, i % 2 ? CHANGES_KEY : 0);
+	}
+	for (uint32_t i = 0; i < count; i++)
+		expect_event(all[i], CAIRN_EVENT_SYNCED);
+	idle_requests(500);
+}
+
+/* Each watch would otherwise send five requests per second. */
+static void idle_watches_share_their_requests(void **state)
+{
+	struct watch *all[50];
+
+	(void)state;
+	open_idle_watches(all, ARRAY_LEN(all));
+	assert_in_range(idle_requests(3000), 3, 3 * 15);
+	put("07", "v", 0);
+	expect_event(all[7], CAIRN_EVENT_PUT);
+}
+
+static void a_renewed_watch_recovers_from_a_lost_response(void **state)
+{
+	struct watch *all[10];
+
+	(void)state;
+	open_idle_watches(all, ARRAY_LEN(all));
+	put_unseen("08", "v"); /* the other client receives the response */
+	const uint64_t lost_ns = rig.now_ns;
+
+	expect_event(all[8], CAIRN_EVENT_PUT);
+	assert_in_range(rig.now_ns - lost_ns, 100 * MS, 300 * MS);
+}
+
+/* The node keeps holding the poll if the request that ends the hold is lost. */
+static void a_sync_ends_although_other_polls_are_renewed(void **state)
+{
+	struct watch *all[10];
+	uint8_t lost[NETDEV_FRAME_MAX], node;
+	uint16_t shard;
+
+	(void)state;
+	open_idle_watches(all, ARRAY_LEN(all));
+	for (uint32_t i = 0; i < 100; i++) {
+		idle_requests(7);
+		const uint64_t began_ns = rig.now_ns;
+
+		watch_sync(all[9]);
+		while (client_core_output(core, lost, &node, &shard, rig.now_ns) != 0)
+			;
+		expect_event(all[9], CAIRN_EVENT_SYNCED);
+		assert_in_range(rig.now_ns - began_ns, 0, 100 * MS);
+	}
+}
+
 #define CASE(test) cmocka_unit_test_setup_teardown(test, setup, teardown)
 
 int main(void)
@@ -369,6 +437,9 @@ int main(void)
 		CASE(an_overdue_key_does_not_stall_a_watch),
 		CASE(watches_use_the_tables_of_all_nodes),
 		CASE(watches_that_cannot_wait_stay_at_their_node),
+		CASE(idle_watches_share_their_requests),
+		CASE(a_sync_ends_although_other_polls_are_renewed),
+		CASE(a_renewed_watch_recovers_from_a_lost_response),
 	};
 	int failed = 0;
 

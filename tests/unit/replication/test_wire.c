@@ -311,7 +311,7 @@ static const struct shape {
 	{ WIRE_CAS, WIRE_REQUEST, 1, 512, 0, 848, 48, true, false },
 	{ WIRE_INCR, WIRE_REQUEST, 1, 512, 8, 8, 48, true, false },
 	{ WIRE_CASV, WIRE_REQUEST, 1, 512, 0, 848, 48, true, false },
-	{ WIRE_CHANGES, WIRE_REQUEST, 0, 512, 0, 8, 31, false, false },
+	{ WIRE_CHANGES, WIRE_REQUEST, 0, 512, 0, 848, 63, false, false },
 	{ WIRE_VERIFY, WIRE_PEER, 0, 0, 0, 848, 0, true, false },
 	{ WIRE_PAUSE, WIRE_PEER, 0, 0, 0, 8, 0, false, false },
 	{ WIRE_WAITING, WIRE_PEER, 1, 512, 0, 0, 0, false, false },

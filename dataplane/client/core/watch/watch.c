@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "dataplane/client/core/watch/watch_priv.h"
+#include "replication/core/time_units.h"
 
 #define TIMEOUT_RETRANSMITS 25u
 
@@ -12,6 +13,11 @@ struct watch_client *watch_client_create(struct client_core *core, uint32_t slot
 
 	if (!c)
 		return NULL;
+	c->served_ns = calloc(core->session_count, sizeof(*c->served_ns));
+	if (!c->served_ns) {
+		free(c);
+		return NULL;
+	}
 	c->core = core;
 	c->seed = core_random(core);
 	c->slots = slots;
@@ -44,6 +50,7 @@ void watch_client_destroy(struct watch_client *c)
 	}
 	for (uint32_t i = 0; i < 2 * c->slots; i++)
 		free(c->requests[i].event);
+	free(c->served_ns);
 	free(c);
 }
 
@@ -166,6 +173,20 @@ uint8_t watch_node(const struct watch *w)
 uint64_t watch_timeout_ns(const struct watch *w)
 {
 	return TIMEOUT_RETRANSMITS * w->client->core->config.retransmit_ns;
+}
+
+uint8_t watch_hold_ms(const struct watch *w)
+{
+	uint64_t hold_ns =
+		(w->pausing ? 1 : WATCH_HOLD_RETRANSMITS) * w->client->core->config.retransmit_ns;
+
+	return (uint8_t)min_u64(hold_ns / NSEC_PER_MSEC + 1, CHANGES_HOLD_MS_MAX);
+}
+
+void watch_call_at(const struct watch_client *c, uint64_t at_ns)
+{
+	if (c->core->watch_due_ns == 0 || at_ns < c->core->watch_due_ns)
+		c->core->watch_due_ns = at_ns;
 }
 
 uint32_t watch_submit(const struct watch_request *q, struct client_op *op)
@@ -352,6 +373,7 @@ static void run_timers(struct watch_client *c)
 		if (w->timer_count != timers)
 			wake(w);
 	}
+	watch_renewal_run(c);
 }
 
 /* A watch that finds no free read slot stays runnable, ahead of those that have used some. */

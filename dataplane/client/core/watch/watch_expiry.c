@@ -60,10 +60,8 @@ static bool grow(struct watch *w)
 
 static void request_call(const struct watch *w)
 {
-	uint64_t *due_ns = &w->client->core->watch_due_ns;
-
-	if (w->timer_count != 0 && (*due_ns == 0 || w->timers[0]->due_ns < *due_ns))
-		*due_ns = w->timers[0]->due_ns;
+	if (w->timer_count != 0)
+		watch_call_at(w->client, w->timers[0]->due_ns);
 }
 
 void watch_expiry_set(struct watch *w, struct watch_key *k, uint64_t sent_ns, uint64_t ttl_ms)

@@ -9,9 +9,7 @@
 #include "dataplane/client/core/watch/watch_priv.h"
 #include "replication/core/time_units.h"
 
-#define HOLD_RETRANSMITS    12u
-#define BARRIER_RETRANSMITS 50u
-#define LOCK_FAILURES_MAX   3u
+#define LOCK_FAILURES_MAX 3u
 /* Backpressure: with this many stale keys, a watch scans slowly, and then stops polling. */
 #define SCAN_STALE_MAX 1024u
 #define POLL_STALE_MAX 65536u
@@ -78,7 +76,8 @@ static void on_barrier(struct watch_request *q, const struct client_completion *
 		restart(l);
 	l->origin = done->ts;
 	l->server = l->first = done->server;
-	l->barrier_ns = w->client->now_ns + BARRIER_RETRANSMITS * retransmit_ns(w);
+	l->barrier_ns = w->client->now_ns + WATCH_BARRIER_RETRANSMITS * retransmit_ns(w);
+	watch_renewal_note_barrier(w->client, l);
 	if (l->sync == SYNC_BARRIER && q->number == w->sync_number)
 		l->sync = SYNC_POLL;
 }
@@ -167,7 +166,6 @@ static void on_poll(struct watch_request *q, const struct client_completion *don
 
 static void send_poll(struct watch *w, struct lane *l)
 {
-	uint64_t hold_ns = (w->pausing ? 1 : HOLD_RETRANSMITS) * retransmit_ns(w);
 	struct client_op op = scan_op(w);
 
 	op.poll = true;
@@ -178,8 +176,10 @@ static void send_poll(struct watch *w, struct lane *l)
 	if (watch_is_cut(w) && l->sync == SYNC_DONE && !l->has_more && !w->cut.is_paused &&
 	    (!w->draining || w->stale_count > SCAN_STALE_MAX))
 		op.delay_ns = retransmit_ns(w) / 2;
-	if (l->sync == SYNC_DONE && !l->failing)
-		op.hold_ms = (uint8_t)min_u64(hold_ns / NSEC_PER_MSEC + 1, CHANGES_HOLD_MS_MAX);
+	if (l->sync == SYNC_DONE && !l->failing) {
+		op.hold_ms = watch_hold_ms(w);
+		watch_renewal_plan(w);
+	}
 	op.timeout_ns += (uint64_t)op.hold_ms * NSEC_PER_MSEC;
 	l->polling = true;
 	l->operation =

@@ -2,7 +2,7 @@
 /*
  * The internals of a watch. watch_lane.c learns which keys may have changed and marks them as
  * stale, as watch_expiry.c does with keys whose TTL has ended. watch_keys.c reads stale keys and
- * produces events, and watch.c schedules all three.
+ * produces events, and watch.c schedules all three. watch_renewal.c keeps idle lanes silent.
  */
 #ifndef CAIRN_DATAPLANE_CLIENT_WATCH_PRIV_H
 #define CAIRN_DATAPLANE_CLIENT_WATCH_PRIV_H
@@ -15,6 +15,10 @@
 
 #define WATCH_EVENTS_MAX     64u /* reads in flight plus events that have not been taken */
 #define WATCH_CUT_EVENTS_MAX 256u
+
+/* In units of the core's retransmit_ns. */
+#define WATCH_HOLD_RETRANSMITS	  12u
+#define WATCH_BARRIER_RETRANSMITS 50u
 
 struct watch_key {
 	struct watch_key *next; /* in its bucket */
@@ -155,6 +159,8 @@ struct watch_client {
 	uint32_t lane_owners;	      /* watches that have lanes, at most CAIRN_WATCHES_MAX */
 	uint32_t closing;	      /* closed watches with requests in flight */
 	uint32_t first_free;
+	uint64_t *served_ns; /* for each of the core's sessions: when a barrier last succeeded */
+	uint64_t renewal_ns; /* when the next renewals are due, or 0 if none are planned */
 	LIST_HEAD(, watch) all;
 	TAILQ_HEAD(, watch) runnable;
 	struct watch_request requests[];
@@ -175,6 +181,12 @@ static inline bool watch_has_sums(const struct watch *w)
 
 /* Returns the time after which a request to an unresponsive node fails. */
 uint64_t watch_timeout_ns(const struct watch *w);
+
+/* Returns how long a node may hold an idle poll, unless the watch is pausing transactions. */
+uint8_t watch_hold_ms(const struct watch *w);
+
+/* Has watch_client_poll run the timers no later than at_ns. */
+void watch_call_at(const struct watch_client *c, uint64_t at_ns);
 
 /* Returns the operation's index in the core. */
 uint32_t watch_submit(const struct watch_request *q, struct client_op *op);
@@ -211,6 +223,15 @@ void watch_cut_run(struct watch *w);
 
 /* Submits the lane's next requests. */
 void lane_run(struct watch *w, struct lane *l);
+
+/* watch_renewal.c */
+
+/* Call these when a poll is sent that the node may hold, and when a barrier has succeeded. */
+void watch_renewal_plan(const struct watch *w);
+void watch_renewal_note_barrier(struct watch_client *c, const struct lane *l);
+
+/* Sends the renewals if they are due, and requests the next call. */
+void watch_renewal_run(struct watch_client *c);
 
 /* watch_expiry.c */
 
