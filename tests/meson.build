@@ -387,6 +387,7 @@ unit_tests = [
   {'name': 'redis_cluster', 'deps': redis_rig_dep},
   {'name': 'redis_confined', 'deps': redis_rig_dep},
   {'name': 'redis_runs', 'deps': redis_rig_dep},
+  {'name': 'redis_bus', 'deps': redis_rig_dep},
   {'name': 'redis_budget', 'deps': redis_rig_dep},
   {'name': 'hash_item', 'deps': redis_rig_dep},
   {'name': 'redis_splices', 'deps': redis_rig_dep},

@@ -8,17 +8,20 @@
 #define COUNTER	    LAYOUT_OWN "messages"
 #define BATCH_BYTES (256u << 10)
 #define KEPT_MS	    5000
+#define CLAIM_MS    1000 /* by which a claimed key may be older than its number */
 /* An empty batch must still be there when a publisher resumes from a pause. */
 #define EMPTY_KEPT_MS (30 * 24 * 3600 * MSEC_PER_SEC)
 /* No key expires sooner, despite clock drift. */
 #define SAFE_NS ((KEPT_MS - 100) * NSEC_PER_MSEC)
 
-#define SHARE	   16u
-#define BURST_NS   (KEPT_MS / 4 * NSEC_PER_MSEC)
-#define BEHIND_MAX 1000000 /* more sequence numbers than a cluster can use in KEPT_MS */
-#define GAP_NS	   (250 * NSEC_PER_MSEC)
-#define VERIFY_NS  NSEC_PER_SEC /* interval for checking that the watch does not lag */
-#define REOPEN_NS  NSEC_PER_SEC
+#define SHARE	     16u
+#define BURST_NS     (KEPT_MS / 4 * NSEC_PER_MSEC)
+#define BEHIND_MAX   1000000 /* more sequence numbers than a cluster can use in KEPT_MS */
+#define CONTENDED_NS (100 * NSEC_PER_MSEC)
+#define GATHER_NS    NSEC_PER_MSEC
+#define GAP_NS	     (250 * NSEC_PER_MSEC)
+#define VERIFY_NS    NSEC_PER_SEC /* interval for checking that the watch does not lag */
+#define REOPEN_NS    NSEC_PER_SEC
 /* Without a working watch: */
 #define ACTIVE_NS NSEC_PER_SEC /* poll frequently for this long after a message */
 #define OFTEN_NS  NSEC_PER_MSEC
@@ -61,8 +64,20 @@ void bus_complete(struct list *waiters, enum outcome outcome)
 
 static void allocate(struct bus *b);
 
+/*
+ * Busy clients publish again as soon as they have their replies. If the next batch left without
+ * them, each message would wait for two batches.
+ */
+static void gather(struct bus *b)
+{
+	b->send.expected = b->send.taken_count > 1 ? b->send.taken_count : 0;
+	b->send.gather_ns = now_ns(b) + min_u64((now_ns(b) - b->send.began_ns) / 2, GATHER_NS);
+	b->send.taken_count = 0;
+}
+
 static void sent(struct bus *b, enum outcome outcome)
 {
+	gather(b);
 	buffer_free(&b->send.batch);
 	if (outcome_is_retryable(outcome) || outcome == OUTCOME_UNKNOWN)
 		bus_complete(&b->send.waiting, OUTCOME_BUSY);
@@ -77,22 +92,106 @@ static size_t fill_run(struct job *j, struct item *item)
 	b->send.was_free =
 		now_ns(b) - b->send.numbered_ns < SAFE_NS / 2 && !item_exists(item, false);
 	if (b->send.was_free)
-		item_set(item, ITEM_STRING, buffer_text(&b->send.batch), item_in(KEPT_MS));
+		item_set(item, ITEM_STRING, buffer_text(&b->send.batch),
+			 item_in(KEPT_MS + (b->send.is_claimed ? CLAIM_MS : 0)));
 	return 0;
+}
+
+static size_t check_run(struct job *j, struct item *item)
+{
+	struct bus *b = CONTAINER(j, struct bus, send.claim);
+
+	b->send.is_retained =
+		item_has_version(item, b->send.job.version) &&
+		item_left_ms(item, b->queues->alarms->unix_us / USEC_PER_MSEC) >= KEPT_MS;
+	return 0;
+}
+
+static void check_done(struct job *j, enum outcome outcome)
+{
+	struct bus *b = CONTAINER(j, struct bus, send.claim);
+
+	sent(b, outcome == OUTCOME_OK && b->send.is_retained ? OUTCOME_OK : OUTCOME_UNKNOWN);
+}
+
+/* Readers find the batch once any sender raises the counter, so it may be delivered in any case. */
+static void stored(struct bus *b)
+{
+	if (b->send.claim_outcome != OUTCOME_OK || now_ns(b) - b->send.numbered_ns >= SAFE_NS) {
+		sent(b, OUTCOME_UNKNOWN);
+	} else if (b->send.is_claimed) {
+		b->send.claim = (struct job) { .run = check_run, .done = check_done };
+		add_at(b, b->send.number, &b->send.claim);
+	} else {
+		sent(b, OUTCOME_OK);
+	}
+}
+
+static void note_race(struct bus *b)
+{
+	b->send.contended_ns = now_ns(b) + CONTENDED_NS;
+}
+
+static void end_write(struct bus *b)
+{
+	if (--b->send.pending > 0)
+		return;
+	if (b->send.outcome != OUTCOME_OK) {
+		sent(b, b->send.outcome);
+	} else if (b->send.was_free) {
+		stored(b);
+	} else if (now_ns(b) - b->send.began_ns < b->queues->timeout_ns) {
+		note_race(b);
+		allocate(b);
+	} else {
+		sent(b, OUTCOME_BUSY);
+	}
 }
 
 static void fill_done(struct job *j, enum outcome outcome)
 {
 	struct bus *b = CONTAINER(j, struct bus, send.job);
 
-	if (outcome == OUTCOME_OK && b->send.was_free && now_ns(b) - b->send.numbered_ns >= SAFE_NS)
-		sent(b, OUTCOME_UNKNOWN);
-	else if (outcome != OUTCOME_OK || b->send.was_free)
-		sent(b, outcome);
-	else if (now_ns(b) - b->send.began_ns < b->queues->timeout_ns)
-		allocate(b);
+	b->send.outcome = outcome;
+	end_write(b);
+}
+
+static void fill(struct bus *b)
+{
+	b->send.pending++;
+	b->send.job = (struct job) { .run = fill_run, .done = fill_done };
+	add_at(b, b->send.number, &b->send.job);
+}
+
+/* The first run that knows the counter chooses the number. */
+static size_t claim_run(struct job *j, struct item *item)
+{
+	struct bus *b = CONTAINER(j, struct bus, send.claim);
+	int64_t last = number_in(item_value(item));
+	uint8_t buf[TEXT_INTEGER_BYTES];
+
+	if (item->known != ITEM_VALUE)
+		return 0;
+	if (!b->send.is_claimed) {
+		b->send.is_claimed = true;
+		b->send.number = last + 1;
+		fill(b);
+	}
+	if (last < b->send.number)
+		item_copy(item, ITEM_STRING, text_of_integer(b->send.number, buf), ITEM_KEEP);
 	else
-		sent(b, OUTCOME_BUSY);
+		note_race(b);
+	return 0;
+}
+
+static void claim_done(struct job *j, enum outcome outcome)
+{
+	struct bus *b = CONTAINER(j, struct bus, send.claim);
+
+	b->send.claim_outcome = outcome;
+	if (!b->send.is_claimed) /* the counter could not be read */
+		b->send.outcome = outcome;
+	end_write(b);
 }
 
 static size_t allocate_run(struct job *j, struct item *item)
@@ -109,17 +208,24 @@ static void allocate_done(struct job *j, enum outcome outcome)
 {
 	struct bus *b = CONTAINER(j, struct bus, send.job);
 
-	if (outcome != OUTCOME_OK) {
+	if (outcome == OUTCOME_OK)
+		fill(b);
+	else
 		sent(b, outcome == OUTCOME_UNKNOWN ? OUTCOME_DOWN : outcome);
-		return;
-	}
-	*j = (struct job) { .run = fill_run, .done = fill_done };
-	add_at(b, b->send.number, j);
 }
 
+/* The gateway nearest to the leader would win every race for a claim, but increments queue. */
 static void allocate(struct bus *b)
 {
 	b->send.numbered_ns = now_ns(b);
+	b->send.is_claimed = false;
+	b->send.claim_outcome = OUTCOME_OK;
+	if (now_ns(b) >= b->send.contended_ns) {
+		b->send.pending++;
+		b->send.claim = (struct job) { .run = claim_run, .done = claim_done };
+		queue_add_named(b->queues, text_of(COUNTER), &b->send.claim);
+		return;
+	}
 	b->send.job = (struct job) {
 		.run = allocate_run, .done = allocate_done, .adds = true, .delta = 1
 	};
@@ -128,6 +234,7 @@ static void allocate(struct bus *b)
 
 void bus_send(struct bus *b, struct bus_waiter *w)
 {
+	b->send.expected -= b->send.expected > 0;
 	w->since_ns = now_ns(b);
 	list_init(&w->link);
 	list_add(&b->send.waiting, &w->link);
@@ -144,7 +251,9 @@ uint64_t bus_due_ns(const struct bus *b)
 {
 	if (!first_waiting(b) || !list_is_empty(&b->send.taken))
 		return UINT64_MAX;
-	return min_u64(b->send.throttle_ns, first_waiting(b)->since_ns + b->queues->timeout_ns);
+	uint64_t start_ns = max_u64(b->send.throttle_ns, b->send.expected ? b->send.gather_ns : 0);
+
+	return min_u64(start_ns, first_waiting(b)->since_ns + b->queues->timeout_ns);
 }
 
 static void throttle(struct bus *b, size_t bytes)
@@ -179,6 +288,7 @@ static void send_batch(struct bus *b)
 		buffer_add_field(w->is_sharded ? &sharded : batch, w->channel);
 		buffer_add_field(w->is_sharded ? &sharded : batch, w->message);
 		list_add(&b->send.taken, &w->link);
+		b->send.taken_count++;
 	}
 	if (sharded.bytes > 0)
 		buffer_add_field(batch, buffer_text(&sharded));

@@ -9,6 +9,12 @@
  * empty. A sender that was only slow then finds the key taken and obtains a new number. An UNKNOWN
  * write that takes effect late is thus either delivered in order or never read.
  *
+ * Those are two durable writes in sequence. Unless it has recently raced with another sender, a
+ * sender therefore only reads the counter, and *claims* the next number: it creates the key while
+ * it raises the counter to that number. If the counter has changed, it has reached the number
+ * anyway. The key may now be older than its number, so it gets a longer TTL, and the sender checks
+ * afterwards that the usual TTL is left.
+ *
  * The empty key expires too, so a free key proves that no reader has passed the number only while
  * the number is younger than that TTL. A sender whose write ends later reports UNKNOWN.
  *
@@ -57,11 +63,18 @@ struct bus {
 	struct {
 		struct list waiting, taken;
 		struct buffer batch;
-		struct job job;
+		struct job job, claim;
 		int64_t number;
-		bool was_free;
+		bool was_free, is_claimed;
+		bool is_retained; /* the claimed key has the usual TTL left */
+		uint32_t pending; /* the jobs that have not ended */
+		enum outcome outcome, claim_outcome;
+		uint64_t contended_ns; /* no number is claimed before this time */
 		uint64_t began_ns;
 		uint64_t numbered_ns; /* when the request for `number` started */
+		/* The next batch waits until this time for this many further messages. */
+		uint64_t gather_ns;
+		uint32_t expected, taken_count;
 		uint64_t throttle_ns; /* throttle: the earliest time for the next batch */
 	} send;
 	struct {

@@ -13,6 +13,9 @@
 #define RENEW_MS 1000
 #define PAGE_MS	 (4 * RENEW_MS * (int64_t)CENSUS_PAGES)
 
+#define PAUSE_BYTE_NS  NSEC_PER_USEC
+#define OPEN_BYTES_MIN 512u /* that the smallest page takes before another one is chosen */
+
 #define THREADS_KEY LAYOUT_OWN "subscribers/threads"
 
 _Static_assert(CENSUS_GATEWAYS <= 64, "the bitmap of threads is a u64");
@@ -83,6 +86,41 @@ void census_encode(struct buffer *out, uint8_t kind, struct text name, uint32_t 
 	store_u32(head + 5, count);
 	buffer_add(out, (struct text) { head, sizeof(head) });
 	buffer_add(out, name);
+}
+
+static size_t entry_bytes(struct text name)
+{
+	return sizeof(uint32_t) + HEAD_BYTES + name.bytes;
+}
+
+static size_t page_bytes_max(const struct census *c)
+{
+	uint64_t share = backend_facts(c->queues->backend, 0).store_bytes_max / SHARE;
+
+	return min_u64(share / CENSUS_PAGES, BUS_BYTES_MAX);
+}
+
+/* The smallest page may double, so its next write costs no more than the topics that it gains. */
+static void open_smallest_page(struct census *c)
+{
+	for (uint32_t page = 0; page < CENSUS_PAGES; page++)
+		if (c->page_bytes[page] < c->page_bytes[c->open_page])
+			c->open_page = page;
+	c->open_bytes_max =
+		min_u64(2 * c->page_bytes[c->open_page] + OPEN_BYTES_MIN, page_bytes_max(c));
+}
+
+uint32_t census_add(struct census *c, struct text name)
+{
+	if (c->page_bytes[c->open_page] + entry_bytes(name) > c->open_bytes_max)
+		open_smallest_page(c);
+	c->page_bytes[c->open_page] += entry_bytes(name);
+	return c->open_page;
+}
+
+void census_remove(struct census *c, uint32_t page, struct text name)
+{
+	c->page_bytes[page] -= entry_bytes(name);
 }
 
 static size_t write_run(struct job *j, struct item *item)
@@ -163,9 +201,10 @@ static void thread_added(struct job *j, enum outcome outcome)
 
 static void write_pages(struct census *c)
 {
-	uint64_t share = backend_facts(c->queues->backend, 0).store_bytes_max / SHARE;
+	size_t bytes = 0;
 
 	begin_round(&c->write);
+	c->open_bytes_max = 0;
 	if (c->own >= NODES_MAX) {
 		c->add_thread = (struct job) { .run = add_thread_run, .done = thread_added };
 		c->write.pending++;
@@ -176,13 +215,14 @@ static void write_pages(struct census *c)
 
 		c->list(c, k->page, &k->value);
 		/* Readers ignore a truncated last field. */
-		k->value.bytes =
-			min_u64(k->value.bytes, min_u64(share / CENSUS_PAGES, BUS_BYTES_MAX));
+		bytes += k->value.bytes;
+		k->value.bytes = min_u64(k->value.bytes, page_bytes_max(c));
 		if (k->value.bytes == 0 && k->checksum == 0)
 			continue;
 		k->checksum = checksum_of(buffer_text(&k->value));
 		start(k, &c->write, (struct job) { .run = write_run, .done = page_written });
 	}
+	alarm_set(c->queues->alarms, &c->pause, bytes * PAUSE_BYTE_NS);
 	if (c->write.pending == 0)
 		write_index(c);
 }
@@ -194,8 +234,15 @@ void census_touch(struct census *c, uint32_t page)
 
 void census_run(struct census *c)
 {
-	if (c->dirty != 0 && c->write.pending == 0 && !c->is_failing)
+	if (c->dirty == 0 || c->write.pending > 0 || c->is_failing)
+		return;
+	if (list_is_empty(&c->pause.link) || !list_is_empty(&c->write.waiting))
 		write_pages(c);
+}
+
+static void pause_over(struct alarm *t)
+{
+	census_run(CONTAINER(t, struct census, pause));
 }
 
 static void renew(struct alarm *t)
@@ -386,11 +433,13 @@ void census_init(struct census *c, uint64_t seed)
 	list_init(&c->write.waiting);
 	list_init(&c->write.taken);
 	alarm_init(&c->renewal, renew);
+	alarm_init(&c->pause, pause_over);
 }
 
 void census_free(struct census *c)
 {
 	alarm_stop(&c->renewal);
+	alarm_stop(&c->pause);
 	for (uint32_t g = 0; g < CENSUS_GATEWAYS; g++) {
 		forget(c, g);
 		buffer_release(NULL, c->key[g], 0);

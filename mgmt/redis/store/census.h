@@ -2,8 +2,9 @@
 /*
  * census.h: shares subscriber counts between gateways through the cluster.
  *
- * A gateway with subscribers divides its topics into pages by hash, so that a change rewrites only
- * a part of them. Each gateway is the only writer of its keys, which expire unless it renews them:
+ * A gateway with subscribers divides its topics into pages, so that a change rewrites only a part
+ * of them. Topics that are added together share a page. Each gateway is the only writer of its
+ * keys, which expire unless it renews them:
  *   .redis/subscribers/N        the index: a u64 checksum per page, 0 for an empty page
  *   .redis/subscribers/N/PAGE   per topic, a field (buffer.h) of u8 kind, u32 count and the name
  *
@@ -50,8 +51,12 @@ struct census {
 	uint32_t own;	/* this gateway's number */
 	uint32_t dirty; /* bitmap of the pages to write */
 	uint32_t renewed_page;
+	size_t page_bytes[CENSUS_PAGES];
+	uint32_t open_page; /* receives new topics until it has open_bytes_max */
+	size_t open_bytes_max;
 	bool is_failing; /* the last write failed */
 	struct alarm renewal;
+	struct alarm pause; /* until it ends, only census_flush() starts a write */
 };
 
 /* Set `queues` and `list`, and zero the rest, first. census_free() requires no jobs in flight. */
@@ -60,7 +65,14 @@ void census_free(struct census *c);
 
 void census_encode(struct buffer *out, uint8_t kind, struct text name, uint32_t count);
 
-/* Report that a page's topics or counts have changed. census_run() starts writing such pages. */
+/* census_add() returns the page of a new topic. Both also need census_touch(). */
+uint32_t census_add(struct census *c, struct text name);
+void census_remove(struct census *c, uint32_t page, struct text name);
+
+/*
+ * Report that a page's topics or counts have changed. census_run() starts writing such pages, after
+ * a pause that is proportional to the size of the previous write.
+ */
 void census_touch(struct census *c, uint32_t page);
 void census_run(struct census *c);
 

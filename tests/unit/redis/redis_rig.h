@@ -52,6 +52,8 @@ struct rig {
 	uint32_t refused_percent, unknown_percent;
 	enum cairn_status updates_end; /* not OK: all do so, and are not done */
 	uint32_t direct_percent;       /* of the possible direct reads, how many succeed */
+	uint64_t update_delay_ns;      /* of single-key updates */
+	const char *slow_key;	       /* if not NULL, only this key has that delay */
 	bool is_down;
 	struct backend_space space;
 	bool is_full; /* updates that add data get NO_SPACE (replication/core/space/reserve.h) */
@@ -73,6 +75,7 @@ struct rig {
 
 	struct {
 		uint32_t reads, large_reads, updates, commits, runs, splices, spliced_bytes;
+		uint64_t written_bytes;
 	} count;
 };
 

@@ -175,6 +175,7 @@ static void paused_publisher_loses_no_message(void **state)
 {
 	(void)state;
 	talk(&running, "subscribe c", "*3");
+	paused.connection->gateway->pubsub.bus.send.contended_ns = UINT64_MAX; /* it increments */
 	say(&paused, "publish c m");
 	while (!rig_find(rig, text_of(".redis/messages")))
 		rig_step(rig);

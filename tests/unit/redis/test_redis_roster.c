@@ -10,6 +10,7 @@
 #include "tests/unit/redis/redis_talk.h"
 
 #define SEVEN	 "return(7)"
+#define LATE	 "*3\r\n$7\r\nmessage\r\n$4\r\nnews\r\n$4\r\nlate\r\n"
 #define SWITCHED "$14 +switch-master "
 
 static struct rig *rig;
@@ -73,7 +74,9 @@ static void test_an_acknowledged_message_arrives(void **state)
 	talk(&b, "subscribe news", "*3");
 	for (uint32_t steps = 0; steps < 20 && unknown < 2; steps++) {
 		talk(&a, "publish news before", ":1");
-		hears(&b, "*3 $7 message $4 news $6 before");
+		/* After -UNKNOWN, the previous message may have arrived too. */
+		if (unknown == 0 || text_equal(rig_await(&b), text_of(LATE)))
+			hears(&b, "*3 $7 message $4 news $6 before");
 		say(&a, "publish news late");
 		for (uint32_t i = 0; i < steps; i++)
 			rig_step(rig);

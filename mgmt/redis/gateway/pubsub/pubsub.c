@@ -11,6 +11,7 @@ _Static_assert(PUBSUB_KINDS == CENSUS_KINDS, "the census stores the kind");
 struct topic {
 	struct table_entry entry;
 	struct list subscriptions, page;
+	uint32_t page_index; /* in the census, unless it is a guest's */
 	enum pubsub_kind kind;
 	bool is_guest;
 	size_t count;
@@ -179,8 +180,11 @@ static void subscribe(struct connection *c, enum pubsub_kind kind, struct text g
 	t->count_at[c->share.index] += share_is_partial(&c->share);
 	if (as_guest)
 		return;
-	list_add(&p->pages[hash % CENSUS_PAGES], &t->page);
-	census_touch(&p->census, hash % CENSUS_PAGES);
+	if (t->count == 1) {
+		t->page_index = census_add(&p->census, name);
+		list_add(&p->pages[t->page_index], &t->page);
+	}
+	census_touch(&p->census, t->page_index);
 	p->bus.listens = true;
 	if (is_keyspace_channel(given))
 		had_keyspace_subscriber = true;
@@ -196,10 +200,12 @@ static void unsubscribe(struct connection *c, enum pubsub_kind kind, struct tabl
 	list_remove(&s->link);
 	buffer_release(&c->account, s, cost(t->entry.name));
 	if (!t->is_guest)
-		census_touch(&p->census, t->entry.hash % CENSUS_PAGES);
+		census_touch(&p->census, t->page_index);
 	t->count_at[c->share.index] -= share_is_partial(&c->share);
 	if (--t->count > 0)
 		return;
+	if (!t->is_guest)
+		census_remove(&p->census, t->page_index, t->entry.name);
 	list_remove(&t->page);
 	table_remove(t->is_guest ? &p->guest_topics[kind] : &p->topics[kind], &t->entry);
 	buffer_release(NULL, t, 0);
