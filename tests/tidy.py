@@ -146,6 +146,7 @@ MAY_ALLOC |= {f"dataplane/client/core/log/clog{part}.c"
               for part in ("", "_append", "_chain", "_range", "_read", "_snapshot",
                            "_sweep")}
 MAY_ALLOC |= {f"dataplane/client/handle/{part}_api.c" for part in ("lease", "session")}
+MAY_ALLOC |= {"dataplane/client/handle/long_compare.c"}
 MAY_ALLOC |= {f"dataplane/client/core/lease/lease{part}.c"
               for part in ("", "_expirer", "_group", "_list", "_ops", "_queue")}
 MAY_ALLOC |= {f"dataplane/client/bridge/bridge{part}.c" for part in

@@ -7,6 +7,7 @@
 #include "dataplane/client/handle/credential_file.h"
 #include "dataplane/client/handle/direct.h"
 #include "dataplane/client/handle/local_limit.h"
+#include "dataplane/client/handle/long_compare.h"
 #include "replication/core/expiry/lease_record.h"
 #include "replication/core/transfer/congestion.h"
 
@@ -384,8 +385,9 @@ static bool is_large(const struct cairn_op *op)
 static bool is_too_large(const struct cairn_op *op)
 {
 	size_t bytes = is_large(op) ? META_REFERENCE_BYTES : writes(op) ? op->value.bytes : 0;
+	bool values_fit = compared(op) <= VALUE_BYTES_MAX - bytes || long_compare_is_needed(op);
 
-	if (op->key.bytes > KEY_BYTES_MAX || compared(op) > VALUE_BYTES_MAX - bytes ||
+	if (op->key.bytes > KEY_BYTES_MAX || !values_fit ||
 	    (is_large(op) && op->value.bytes > BODY_BYTES_MAX))
 		return true;
 	return op->kind == CAIRN_EDIT && (op->key.bytes + compared(op) + bytes > EDIT_BYTES_MAX ||
@@ -529,7 +531,15 @@ static enum cairn_status submit(struct cairn *c, const struct cairn_op *op, void
 	out->timeout_ns = op->timeout_ns;
 	if (op->kind == CAIRN_EDIT)
 		out->edit = edit_of_op(op);
+	if (long_compare_is_needed(op)) {
+		uint64_t timeout_ns = op->timeout_ns ? op->timeout_ns : c->timeout_ns;
+
+		copy = long_compare_begin(out, add_saturated(client_clock_ns(), timeout_ns));
+		if (!copy)
+			return CAIRN_BUSY;
+	}
 	slot = client_begin(c, out, op->tag, op->kind);
+	c->slots[slot].is_long_compare = copy && !large;
 	c->slots[slot].any = op->server == CAIRN_ANY_SERVER;
 	c->slots[slot].copy = copy;
 	c->slots[slot].room = room;
@@ -627,6 +637,24 @@ static void prefer(struct cairn *c)
 		c->current = next_server(c, c->current);
 }
 
+/* Returns true if the operation that has just ended continues with another request. */
+static bool continues(struct cairn *c)
+{
+	const struct slot *s = &c->slots[c->completion.tag];
+
+	if (!s->is_long_compare)
+		return false;
+	c->now_ns = client_clock_ns();
+	struct client_op *op = long_compare_next(s->copy, &c->completion, c->now_ns);
+
+	if (!op)
+		return false;
+	op->tag = c->completion.tag;
+	must(client_core_submit(c->core, op, c->now_ns) == STATUS_OK);
+	datagrams_send(c);
+	return true;
+}
+
 /* Frees the slot of c->completion, and returns its index. */
 static uint32_t end_operation(struct cairn *c, struct cairn_result *result)
 {
@@ -658,6 +686,8 @@ static bool take(struct cairn *c, struct cairn_result *result, uint32_t *ret_slo
 	while (client_core_complete(c->core, &c->completion)) {
 		struct detached *d = c->slots[c->completion.tag].detached;
 
+		if (continues(c))
+			continue;
 		if (!d) {
 			*ret_slot = end_operation(c, result);
 			return true;

@@ -100,7 +100,7 @@ static void test_submit_refuses(void **state)
 	assert_int_equal(cairn_submit(c, &op), CAIRN_BAD_REQUEST);
 	op.server = 0;
 	op.kind = CAIRN_CAS_VALUE;
-	op.value.bytes = op.compare.bytes = CAIRN_VALUE_BYTES_MAX / 2 + 1;
+	op.value.bytes = op.compare.bytes = CAIRN_COMPARE_BYTES_MAX + 1;
 	op.value.data = op.compare.data = big;
 	assert_int_equal(cairn_submit(c, &op), CAIRN_TOO_LARGE);
 	op.compare.bytes = SIZE_MAX;
@@ -522,6 +522,36 @@ static void test_persist(void **state)
 	close(s.fd);
 }
 
+static void test_long_comparison(void **state)
+{
+	static const uint8_t zeros[CAIRN_VALUE_BYTES_MAX], ones[CAIRN_COMPARE_BYTES_MAX] = { 1 };
+	const struct cairn_bytes key = cairn_text("k"), first = { ones, sizeof(ones) };
+	const struct cairn_bytes second = { zeros, sizeof(ones) }, third = { zeros, sizeof(zeros) };
+	struct cairn_version written;
+	struct cairn_result r;
+	struct server s;
+	pthread_t thread;
+	struct cairn *c;
+
+	(void)state;
+	server_open(&s, 0);
+	c = connect_to(&s, 1, "gw:", 60 * NS_PER_S);
+	assert_int_equal(pthread_create(&thread, NULL, server_thread, &s), 0);
+	assert_int_equal(cairn_cas_value(c, key, first, second, &r), CAIRN_CONFLICT);
+	assert_int_equal(cairn_put(c, key, first, &r), CAIRN_OK);
+	assert_int_equal(cairn_cas_value(c, key, first, second, &r), CAIRN_OK);
+	written = r.version;
+	assert_int_equal(cairn_cas_value(c, key, first, third, &r), CAIRN_CONFLICT);
+	assert_int_equal(cairn_version_compare(r.version, written), 0);
+	assert_int_equal(cairn_cas_value(c, key, second, third, &r), CAIRN_OK);
+	assert_int_equal(r.kind, CAIRN_CAS_VALUE);
+	assert_int_equal(cairn_get(c, key, &r), CAIRN_OK);
+	assert_int_equal(r.value_bytes, third.bytes);
+	server_stop(&s, thread);
+	cairn_close(c);
+	close(s.fd);
+}
+
 static void test_blocking(void **state)
 {
 	struct cairn_version none = { 0 }, first;
@@ -837,6 +867,7 @@ int main(void)
 		cmocka_unit_test(test_timeouts),
 		cmocka_unit_test(test_foreign_datagrams),
 		cmocka_unit_test(test_blocking),
+		cmocka_unit_test(test_long_comparison),
 		cmocka_unit_test(test_persist),
 		cmocka_unit_test(test_options),
 		cmocka_unit_test(test_text),
