@@ -114,6 +114,35 @@ def interrupt_snapshot(database, client, node):
     until(is_discarded, 30, "the owner discards the file")
 
 
+def flush_during_snapshots(database, client, node):
+    """FLUSHALL kills the server's child. That must not count as a snapshot that does not fit."""
+    server = database.report(node).server_pid
+
+    def flush_if_forked():
+        with open(f"/proc/{server}/task/{server}/children") as f:
+            if not f.read().split():
+                return False
+        client.says("OK", "FLUSHALL")
+        return True
+
+    def fill_and_flush():
+        for _ in range(8):
+            replies = client.many(batch("LPUSH", "queue") + [("LTRIM", "queue", 0, 8 * BATCH)])
+            expect(not any(isinstance(reply, Error) for reply in replies), f"{replies[0]}")
+            if flush_if_forked():
+                return True
+        return False
+
+    for _ in range(2):
+        until(fill_and_flush, 120, "FLUSHALL meets a snapshot")
+        for _ in range(8):
+            client.many(batch("LPUSH", "queue"))
+        end = time.monotonic() + 1.5  # a failed snapshot would be repeated after a second
+        while not flush_if_forked() and time.monotonic() < end:
+            time.sleep(0.001)
+        churn(database, client, node, 2 * BUDGET)
+
+
 def restart_all(lab, database):
     before = database.digest(database.owner())
     lab.ctl("lab", "kill", "all", code=0)
@@ -144,6 +173,7 @@ def test(build, _):
             database.expect_equal_servers()
             interrupt_snapshot(database, client, node)
             shorten_log(lab, database, client, node)
+            flush_during_snapshots(database, client, node)
         restart_all(lab, database)
 
 

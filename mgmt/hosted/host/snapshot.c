@@ -194,7 +194,15 @@ void snapshot_abort(struct host *h)
 	h->snapshot.has_more = false;
 }
 
-/* This is normal during a long script, and after FLUSHALL, which kills the server's child. */
+void snapshot_on_flushall(struct host *h)
+{
+	if (h->snapshot.stage != SNAPSHOT_PUBLISH)
+		snapshot_abort(h);
+	h->snapshot.failures = 0;
+	h->snapshot.retry_ns = 0;
+}
+
+/* This is normal during a long script, and if the host has yet to see a FLUSHALL. */
 static void postpone(struct host *h, struct text reason)
 {
 	log_event(LOG_LEVEL_INFO, "snapshot_postponed", "reason=\"%.*s\"", TEXT_SHOWN(reason));

@@ -40,7 +40,7 @@ struct snapshot {
 	uint64_t count, time_s;
 	/* The latest snapshot's position, and admin.write_ns when the host learned of it. */
 	uint64_t base_position, base_write_ns;
-	uint32_t failures; /* since the last snapshot, except during long scripts */
+	uint32_t failures; /* since the last snapshot or FLUSHALL, except during long scripts */
 
 	/* The log's keys that may still exist, including those that are being deleted. */
 	uint64_t oldest, entries, deleting_entries;
@@ -60,6 +60,9 @@ void snapshot_observe(struct host *h);
 void snapshot_tick(struct host *h);
 void snapshot_step(struct host *h);
 void snapshot_abort(struct host *h);
+
+/* FLUSHALL kills the server's child, and removes whatever has made earlier snapshots fail. */
+void snapshot_on_flushall(struct host *h);
 
 /* Return true if an operator has asked to replace the latest snapshot. */
 bool snapshot_is_requested(const struct host *h);
