@@ -17,35 +17,45 @@
 
 /* ---- the cached ACL ---- */
 
-static struct user *find(const struct acl *a, struct text name)
+static struct user *find_in(const struct table *users, struct text name)
 {
 	uint64_t hash;
-	struct table_entry *e = table_find(&a->users, name, &hash);
+	struct table_entry *e = table_find(users, name, &hash);
 
 	return e ? CONTAINER(e, struct user, entry) : NULL;
 }
 
-static void clear_users(struct acl *a)
+static struct user *find(const struct acl *a, struct text name)
 {
-	for (struct table_entry *e = table_next(&a->users, NULL), *next; e; e = next) {
-		next = table_next(&a->users, e);
-		table_remove(&a->users, e);
-		user_free(CONTAINER(e, struct user, entry));
-	}
+	return find_in(&a->users, name);
 }
 
-static void load_user(struct acl *a, struct text line)
+static void free_users(struct table *users)
 {
-	struct user *u = user_read(line);
-
-	if (!u)
-		return;
-	if (table_find(&a->users, u->entry.name, &u->entry.hash)) {
-		user_free(u);
-		return;
+	for (struct table_entry *e = table_next(users, NULL), *next; e; e = next) {
+		next = table_next(users, e);
+		table_remove(users, e);
+		user_free(CONTAINER(e, struct user, entry));
 	}
-	user_confine(u);
-	table_add(&a->users, &u->entry);
+	table_free(users);
+}
+
+/* Parsing is slow, so a user whose line has not changed is taken from the previous cache. */
+static void load_user(struct acl *a, struct table *previous, struct text line)
+{
+	struct user *u = find_in(previous, user_line_name(line));
+
+	if (u && text_equal(u->line, line))
+		table_remove(previous, &u->entry);
+	else if ((u = user_read(line)))
+		user_confine(u);
+	else
+		return;
+	u->line = line;
+	if (table_find(&a->users, u->entry.name, &u->entry.hash))
+		user_free(u);
+	else
+		table_add(&a->users, &u->entry);
 }
 
 static bool needs_password(const struct connection *c)
@@ -124,12 +134,17 @@ static void load_users(struct gateway *g, struct text lines)
 		return;
 	a->guards_loopback = guards_loopback;
 	a->passed.barrier = 0;
-	a->lines.bytes = 0;
+	struct buffer previous_lines = a->lines;
+	struct table previous = a->users;
+
+	a->lines = (struct buffer) { 0 };
+	a->users = (struct table) { .seed = previous.seed };
 	buffer_add(&a->lines, lines);
-	clear_users(a);
-	while (lines.bytes > 0)
-		load_user(a, text_split(&lines, '\n'));
-	load_user(a, text_of(USER_DEFAULT_LINE));
+	for (lines = buffer_text(&a->lines); lines.bytes > 0;)
+		load_user(a, &previous, text_split(&lines, '\n'));
+	load_user(a, &previous, text_of(USER_DEFAULT_LINE));
+	free_users(&previous);
+	buffer_free(&previous_lines);
 	LIST_FOREACH (link, &g->connections)
 		reauthorize(CONTAINER(link, struct connection, link));
 }
@@ -304,8 +319,7 @@ void acl_init(struct acl *a, uint64_t seed)
 
 void acl_free(struct acl *a)
 {
-	clear_users(a);
-	table_free(&a->users);
+	free_users(&a->users);
 	user_free(a->root);
 	buffer_free(&a->lines);
 	buffer_free(&a->fresh);
@@ -436,24 +450,41 @@ bool acl_allows(struct request *r)
 
 /* ---- ACL commands, which use the stored key rather than the cache ---- */
 
+/* Return the first of the user's lines, or a text without data. */
+static struct text find_line(struct text lines, struct text name)
+{
+	const uint8_t *at;
+
+	while (name.bytes > 0 && (at = memmem(lines.data, lines.bytes, name.data, name.bytes))) {
+		const uint8_t *before = memrchr(lines.data, '\n', (size_t)(at - lines.data));
+
+		lines = text_from(lines, before ? (size_t)(before + 1 - lines.data) : 0);
+		struct text line = text_split(&lines, '\n');
+
+		if (text_equal(user_line_name(line), name))
+			return line;
+	}
+	return (struct text) { 0 };
+}
+
 /* Return the user's line, or an empty text. Appends all other lines to `others`, if not NULL. */
 static struct text line_of(struct text lines, struct text name, struct buffer *others)
 {
-	struct text found = text_of(text_equal(name, text_of("default")) ? USER_DEFAULT_LINE : "");
-	bool is_first = true;
+	const struct text first = find_line(lines, name);
 
-	while (lines.bytes > 0) {
-		struct text line = text_split(&lines, '\n');
+	for (struct text line = first; others && line.data; line = find_line(lines, name)) {
+		const size_t at = (size_t)(line.data - lines.data);
 
-		if (name.bytes > 0 && text_equal(user_line_name(line), name)) {
-			found = is_first ? line : found;
-			is_first = false;
-		} else if (others) {
-			buffer_add(others, line);
-			buffer_add(others, text_of("\n"));
-		}
+		buffer_add(others, (struct text) { lines.data, at });
+		lines = text_from(lines, min_u64(at + line.bytes + 1, lines.bytes));
 	}
-	return found;
+	if (others && lines.bytes > 0) {
+		buffer_add(others, lines);
+		buffer_add(others, text_of(lines.data[lines.bytes - 1] == '\n' ? "" : "\n"));
+	}
+	if (first.data)
+		return first;
+	return text_of(text_equal(name, text_of("default")) ? USER_DEFAULT_LINE : "");
 }
 
 static void confirmed(struct alarm *t)

@@ -37,6 +37,7 @@ struct user {
 	uint8_t home;
 	bool may[COMMANDS_MAX];
 	struct buffer list[USER_LISTS];
+	struct text line; /* in acl.lines, while the user is in that cache */
 	uint8_t name[];
 };
 
