@@ -98,11 +98,23 @@ static bool has_word(const struct range *r, int64_t bit)
 	return bit % 8 == 0 && bit + 63 <= r->last;
 }
 
+static int64_t count_ones(struct text value, const struct range *r)
+{
+	int64_t count = 0, bit = r->first;
+
+	for (; bit <= r->last && bit % 8 != 0; bit++)
+		count += bit_at(value, bit);
+	for (; bit + 63 <= r->last; bit += 64)
+		count += __builtin_popcountll(load_u64(value.data + (uint64_t)bit / 8));
+	for (; bit <= r->last; bit++)
+		count += bit_at(value, bit);
+	return count;
+}
+
 void bits_count(struct call *c)
 {
 	struct range r = { 0 };
 	struct text value;
-	int64_t count = 0;
 
 	if (!call_value(c, 0, ITEM_STRING, &value))
 		return;
@@ -113,11 +125,7 @@ void bits_count(struct call *c)
 	if (c->argc == 3 ? !reply_error(c->reply, REPLY_SYNTAX) : !range_of(c, 2, value, &r))
 		return;
 	call_item(c, 0)->work += (size_t)max_i64(r.last - r.first, 0) / 32;
-	for (int64_t bit = r.first; bit <= r.last && !r.backwards;
-	     bit += has_word(&r, bit) ? 64 : 1)
-		count += has_word(&r, bit) ? __builtin_popcountll(load_u64(value.data + bit / 8))
-					   : bit_at(value, bit);
-	reply_integer(c->reply, count);
+	reply_integer(c->reply, r.backwards ? 0 : count_ones(value, &r));
 }
 
 void bits_position(struct call *c)
@@ -140,26 +148,33 @@ void bits_position(struct call *c)
 	}
 	if (!range_of(c, 3, value, &r))
 		return;
-	call_item(c, 0)->work += (size_t)max_i64(r.last - r.first, 0) / 32;
 	for (bit = r.first; bit <= r.last && bit_at(value, bit) != on; bit++)
 		if (has_word(&r, bit) && load_u64(value.data + bit / 8) == (on ? 0 : UINT64_MAX))
 			bit += 63;
+	call_item(c, 0)->work += (size_t)(bit - r.first) / 32;
 	/* Without an explicit end, the string is treated as padded with zeros. */
 	reply_integer(c->reply, bit <= r.last || (!on && c->argc < 5 && bit > r.first) ? bit : -1);
 }
 
 /* ---- BITOP ---- */
 
+static uint64_t combine_words(uint8_t how, uint64_t a, uint64_t b)
+{
+	return how == 'a' ? a & b : how == 'o' ? a | b : how == 'x' ? a ^ b : ~b;
+}
+
 static void combine(uint8_t how, struct buffer *result, struct text with)
 {
-	for (size_t i = 0; i < result->bytes; i++) {
-		uint8_t a = result->data[i], b = i < with.bytes ? with.data[i] : 0;
+	uint8_t *data = result->data;
+	size_t i = 0;
 
-		result->data[i] = (uint8_t)(how == 'a'	 ? a & b
-					    : how == 'o' ? a | b
-					    : how == 'x' ? a ^ b
-							 : ~b);
-	}
+	for (; i + sizeof(uint64_t) <= with.bytes; i += sizeof(uint64_t))
+		store_u64(data + i,
+			  combine_words(how, load_u64(data + i), load_u64(with.data + i)));
+	for (; i < with.bytes; i++)
+		data[i] = (uint8_t)combine_words(how, data[i], with.data[i]);
+	if (how == 'a') /* a shorter value is padded with zeros */
+		memset(data + i, 0, result->bytes - i);
 }
 
 void bits_combine(struct call *c)
