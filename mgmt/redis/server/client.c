@@ -8,11 +8,20 @@
 
 #include "mgmt/redis/gateway/gateway.h"
 #include "mgmt/redis/server/cluster.h"
+#include "replication/core/time_units.h"
+
+/*
+ * Sending a megabyte takes as long as serving dozens of small requests. While other clients have
+ * short replies, a long output therefore advances by only one slice in each loop iteration.
+ */
+#define SLICE_BYTES (64u << 10)
+#define SLICES_NS   (10 * NSEC_PER_MSEC) /* after a short reply */
 
 struct client {
 	struct stream stream;
 	struct connection *connection;
 	bool has_handshake_ended;
+	uint64_t long_ns; /* when its output last exceeded a slice, or 0 */
 };
 
 #define CLIENT_OF(s) CONTAINER(s, struct client, stream)
@@ -144,11 +153,31 @@ static bool can_write(const struct client *c)
 	return stream_can_write(&c->stream) && connection_output(c->connection).bytes > 0;
 }
 
+static bool sends_slices(const struct clients *all)
+{
+	return all->gateway->alarms.now_ns < all->slices_until_ns;
+}
+
+/* A client's own short replies are no reason to slow its long ones. */
+static void classify_output(struct clients *all, struct client *c)
+{
+	const uint64_t now_ns = all->gateway->alarms.now_ns;
+
+	if (c->connection->out.bytes > SLICE_BYTES)
+		c->long_ns = now_ns;
+	else if (now_ns - c->long_ns >= SLICES_NS)
+		all->slices_until_ns = now_ns + SLICES_NS;
+}
+
 static void add_output(struct clients *all, struct stream_batch *b, struct client *c)
 {
 	struct text out =
 		outbox_peek(&c->connection->out, all->buffers[b->count], STREAM_READ_BYTES);
 
+	classify_output(all, c);
+	if (sends_slices(all) &&
+	    !c->stream.ssl) /* a TLS write must be retried with the same size */
+		out.bytes = min_u64(out.bytes, SLICE_BYTES);
 	stream_add(b, &c->stream, (void *)out.data, out.bytes);
 }
 
@@ -167,7 +196,9 @@ static void sent(struct client *c, ssize_t result)
 /* A TLS write sends only one record, so it is repeated. */
 static void write_batch(struct clients *all, struct stream_batch *b)
 {
-	while (b->count > 0) {
+	for (size_t bytes = SSL3_RT_MAX_PLAIN_LENGTH; b->count > 0;
+	     bytes += SSL3_RT_MAX_PLAIN_LENGTH) {
+		const bool repeats = bytes < SLICE_BYTES || !sends_slices(all);
 		uint32_t count = b->count;
 
 		stream_transfer(b, TRANSFER_SEND);
@@ -176,7 +207,7 @@ static void write_batch(struct clients *all, struct stream_batch *b)
 			struct client *c = CLIENT_OF(b->stream[i]);
 
 			sent(c, b->transfer[i].result);
-			if (c->stream.ssl && can_write(c))
+			if (repeats && c->stream.ssl && can_write(c))
 				add_output(all, b, c);
 		}
 	}

@@ -12,6 +12,7 @@ struct clients {
 	struct gateway *gateway;
 	int poll;
 	struct stream_handshakes handshakes;
+	uint64_t slices_until_ns; /* until then, long outputs are sent in slices */
 	uint8_t (*buffers)[STREAM_READ_BYTES];
 };
 
