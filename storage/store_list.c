@@ -5,8 +5,8 @@
 #include "replication/core/txn/lock.h"
 #include "storage/store_reader_priv.h"
 
-#define EXAMINED_MAX 2048u  /* entries per page */
-#define GROUPS_MAX   16384u /* per page, including those that are skipped */
+#define EXAMINED_MAX 2048u /* entries per page */
+#define GROUPS_MAX   4096u /* per page, including those that are skipped */
 
 enum listed {
 	LISTED_NOTHING,
@@ -28,12 +28,38 @@ static bool is_in_shard(const struct store_reader *r, uint32_t number, uint16_t 
 	return __atomic_load_n(r->memory + r->layout.shards_at + number, __ATOMIC_RELAXED) == shard;
 }
 
-static bool group_has(const struct store_reader *r, uint32_t number, uint32_t database)
+/* Returns how many entries around this one have no key of the databases, which may be 0. */
+static uint32_t empty_span(const struct store_reader *r, uint32_t number, uint32_t databases)
 {
 	const struct store_group *groups = (const void *)(r->memory + r->layout.groups_at);
+	const struct store_section *sections = (const void *)(r->memory + r->layout.sections_at);
+	const uint8_t *in_group = groups[number / STORE_GROUP_ENTRIES].keys;
+	const uint16_t *in_section = sections[number / STORE_SECTION_ENTRIES].keys;
+	uint32_t span = STORE_SECTION_ENTRIES;
 
-	return __atomic_load_n(&groups[number / STORE_GROUP_ENTRIES].keys[database],
-			       __ATOMIC_RELAXED) != 0;
+	for (; databases != 0; databases &= databases - 1) {
+		if (__atomic_load_n(&in_group[__builtin_ctz(databases)], __ATOMIC_RELAXED) != 0)
+			return 0;
+		if (__atomic_load_n(&in_section[__builtin_ctz(databases)], __ATOMIC_RELAXED) != 0)
+			span = STORE_GROUP_ENTRIES;
+	}
+	return span;
+}
+
+struct store_tally store_list_tally(const struct store_reader *r, uint16_t shard, uint32_t database)
+{
+	const struct store_tally *all = (const void *)(r->memory + r->layout.tally_at);
+	const struct store_tally *tally = &all[shard * (DATABASE_COUNT + 1) + database];
+
+	return (struct store_tally) { __atomic_load_n(&tally->keys, __ATOMIC_RELAXED),
+				      __atomic_load_n(&tally->locked, __ATOMIC_RELAXED) };
+}
+
+bool store_list_has_escaped(const struct store_reader *r)
+{
+	const struct store_head *head = (const void *)r->memory;
+
+	return __atomic_load_n(&head->escaped_entries, __ATOMIC_RELAXED) != 0;
 }
 
 struct op_ts store_list_start(const struct store_reader *r, uint16_t shard)
@@ -49,12 +75,12 @@ static bool is_selected(const struct store_selection *s, const uint8_t *key, uin
 	uint32_t database = s->omits_escaped ? database_of(key, key_bytes)
 					     : store_layout_database(key, key_bytes);
 
-	return database == s->database && !lock_is_record(key, key_bytes);
+	return (s->databases >> database & 1) && !lock_is_record(key, key_bytes);
 }
 
 /* Decides by the whole entry, which verifies its checksum. */
 static enum listed examine_value(const struct store_reader *r, const struct store_selection *s,
-				 const struct entry *e, const struct scan_item *item)
+				 const struct entry *e, struct scan_item *item)
 {
 	uint8_t value[FIELD_BYTES_MAX];
 	struct store_copy copy;
@@ -66,6 +92,7 @@ static enum listed examine_value(const struct store_reader *r, const struct stor
 		return LISTED_UNSURE;
 	if (!copy.value)
 		return LISTED_NOTHING;
+	item->ts = copy.version;
 	return !copy.is_timed || store_reader_is_live(r, s->shard, &copy.deadline, s->now_ns)
 		       ? LISTED_KEY
 		       : LISTED_UNSURE;
@@ -98,6 +125,8 @@ static enum listed examine(const struct store_reader *r, const struct store_sele
 		return LISTED_NOTHING;
 	ret->key = key;
 	ret->key_bytes = seen.key_bytes;
+	ret->ts = ts;
+	ret->crc = 0;
 	bool is_settled = entry_is_settled(&seen) && !(seen.sequence & ENTRY_CHANGING);
 	bool is_plain = entry_exists(&seen) && !(seen.flags & ENTRY_META) && seen.value_bytes != 0;
 	bool is_unchanged = load_shape(e) == shape && op_ts_same(load_ts(e), ts);
@@ -137,6 +166,8 @@ static bool add_entry(const struct store_reader *r, const struct store_selection
 		return false;
 	enum listed listed = examine(r, s, number, page->keys + page->key_bytes, item);
 
+	if (listed == LISTED_UNSURE && s->omits_unsure)
+		return false;
 	if (listed == LISTED_KEY || listed == LISTED_UNSURE) {
 		item->unsure = listed == LISTED_UNSURE;
 		page->key_bytes += item->key_bytes;
@@ -157,8 +188,10 @@ uint32_t store_list(const struct store_reader *r, const struct store_selection *
 
 		if (ret->count == s->keys_max || examined >= EXAMINED_MAX || groups == GROUPS_MAX)
 			return place;
-		if (!group_has(r, place, s->database)) {
-			place = end;
+		const uint32_t skipped = empty_span(r, place, s->databases);
+
+		if (skipped != 0) {
+			place = (place | (skipped - 1)) + 1;
 			continue;
 		}
 		uint32_t count =

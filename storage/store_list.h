@@ -7,19 +7,21 @@
 #define CAIRN_STORAGE_STORE_LIST_H
 
 #include "replication/core/wire/scan.h"
+#include "storage/store_order.h"
 #include "storage/store_reader.h"
 
 #define STORE_LIST_KEYS_MAX 512u
 
 struct store_selection {
 	uint16_t shard;
-	uint32_t database;  /* less than DATABASE_COUNT */
+	uint16_t databases; /* a bitmap */
 	bool omits_escaped; /* of database 0, the names that start with DATABASE_PREFIX */
+	bool omits_unsure;  /* the page ends before such a key, like before a damaged one */
 	uint32_t keys_max;  /* 1..STORE_LIST_KEYS_MAX */
 	uint64_t now_ns;    /* as for store_reader_is_live */
 };
 
-/* Each item has only its key and `unsure`. */
+/* Each item has only its key, `unsure` and, unless that is set, its version. */
 struct store_page {
 	uint32_t count, key_bytes;
 	struct scan_item item[STORE_LIST_KEYS_MAX];
@@ -36,6 +38,13 @@ struct op_ts store_list_start(const struct store_reader *r, uint16_t shard);
  */
 uint32_t store_list(const struct store_reader *r, const struct store_selection *s, uint32_t place,
 		    struct store_page *ret);
+
+/* Like store_tally. The two numbers may be from different instants. */
+struct store_tally store_list_tally(const struct store_reader *r, uint16_t shard,
+				    uint32_t database);
+
+/* Returns false if no key of database 0 has an escaped name. */
+bool store_list_has_escaped(const struct store_reader *r);
 
 struct store_sample {
 	uint32_t keys, timed; /* the keys seen, and those of them that have a TTL */

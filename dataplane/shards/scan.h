@@ -11,7 +11,6 @@
 #include "storage/store_order.h"
 
 #define SCANS_PARKED_MAX 8u
-#define SCAN_FEW_KEYS	 512u /* a prefix with at most this many entries in a shard is small */
 
 /* An idle worker stays awake for a larger backlog. Its other wake-ups suffice for a smaller one. */
 #define SCAN_BACKLOG_ASLEEP 64u

@@ -389,7 +389,7 @@ static void a_cached_hash_has_an_index(void **state)
 static void a_listing_needs_the_current_cursor_of_a_readable_shard(void **state)
 {
 	const struct op_ts start = { 3ull << 32, 7 }, after_reset = { 4ull << 32, 7 };
-	struct backend_listing l = { .keys_max = 1, .cursor = start };
+	struct backend_listing l = { .databases = 1, .keys_max = 1, .cursor = start };
 	uint32_t count;
 
 	(void)state;

@@ -11,6 +11,7 @@
 #include <pthread.h>
 #include <stdatomic.h>
 
+#include "replication/core/slot.h"
 #include "storage/store.h"
 #include "storage/store_list.h"
 #include "tests/sim/rng.h"
@@ -91,7 +92,8 @@ static void list(struct store_selection s)
 
 static void list_database(uint32_t database)
 {
-	list((struct store_selection) { .database = database, .keys_max = STORE_LIST_KEYS_MAX });
+	list((struct store_selection) { .databases = (uint16_t)(1u << database),
+					.keys_max = STORE_LIST_KEYS_MAX });
 }
 
 static void each_key_is_listed_once_in_its_database(void **state)
@@ -102,16 +104,44 @@ static void each_key_is_listed_once_in_its_database(void **state)
 	for (uint32_t i = 0; i < KEYS; i++)
 		put(prefixes[i % 4], i, (uint16_t)(i % 3), 0);
 	for (uint32_t keys_max = 1; keys_max <= STORE_LIST_KEYS_MAX; keys_max *= 8) {
-		list((struct store_selection) { .keys_max = keys_max });
+		list((struct store_selection) { .databases = 1, .keys_max = keys_max });
 		for (uint32_t i = 0; i < KEYS; i++)
 			assert_int_equal(found.times[i], i % 4 < 2);
 	}
-	list((struct store_selection) { .omits_escaped = true, .keys_max = 100 });
+	list((struct store_selection) { .databases = 1, .omits_escaped = true, .keys_max = 100 });
 	for (uint32_t i = 0; i < KEYS; i++)
 		assert_int_equal(found.times[i], i % 4 == 0);
 	list_database(15);
 	assert_int_equal(found.keys, KEYS / 4);
 	assert_int_equal(found.unsure, 0);
+	list((struct store_selection) { .databases = UINT16_MAX, .keys_max = 100 });
+	assert_int_equal(found.keys, KEYS / 4 * 3);
+}
+
+static void escaped_names_are_counted(void **state)
+{
+	(void)state;
+	put(".redis/1/", 0, 1, 0);
+	assert_false(store_list_has_escaped(&reader));
+	struct entry *e = put(".redis/0/", 0, 1, 0);
+
+	assert_true(store_list_has_escaped(&reader));
+	store_remove(store, e);
+	assert_false(store_list_has_escaped(&reader));
+}
+
+static void a_flush_lists_only_settled_versions(void **state)
+{
+	struct store_selection s = { .databases = 1, .omits_unsure = true, .keys_max = 10 };
+	struct entry *e = put("", 0, 1, 0);
+
+	(void)state;
+	s.shard = slot_shard_of_key(e->blob, e->key_bytes, SHARDS);
+	assert_int_equal(store_list(&reader, &s, 0, &page), SCAN_END);
+	assert_true(page.count == 1 && op_ts_same(page.item[0].ts, entry_ts(e)));
+	e->state = HERMES_INVALID;
+	assert_int_equal(store_list(&reader, &s, 0, &page), 0);
+	assert_int_equal(page.count, 0);
 }
 
 static void other_databases_are_skipped(void **state)
@@ -150,7 +180,7 @@ static void a_key_that_may_not_exist_is_unsure(void **state)
 
 static void a_damaged_key_is_left_to_the_worker(void **state)
 {
-	struct store_selection s = { .keys_max = 10 };
+	struct store_selection s = { .databases = 1, .keys_max = 10 };
 	uint32_t stopped = 0;
 
 	(void)state;
@@ -205,6 +235,8 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		TEST(each_key_is_listed_once_in_its_database),
 		TEST(other_databases_are_skipped),
+		TEST(escaped_names_are_counted),
+		TEST(a_flush_lists_only_settled_versions),
 		TEST(a_key_that_may_not_exist_is_unsure),
 		TEST(a_damaged_key_is_left_to_the_worker),
 		TEST(a_lasting_key_is_never_missed_or_repeated),

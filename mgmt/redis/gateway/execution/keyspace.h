@@ -23,7 +23,7 @@ struct keyspace_scan {
 /* Parse the arguments of SCAN. Returns false with an error reply. */
 bool keyspace_parse_scan(struct request *r, struct keyspace_scan *ret);
 
-#define FLUSH_WINDOW 512u /* a flush stops scanning while this many deletes are unfinished */
+#define FLUSH_WINDOW 512u /* a flush's scan pauses while this many deletes are unfinished */
 
 /* A scan for a flush. The caller initializes and frees `versions`. */
 struct keyspace_pass {
@@ -38,6 +38,10 @@ struct keyspace_pass {
 
 	const uint32_t *writers; /* by node, as in struct flush_probe */
 	bool has_stray;		 /* a key was kept whose version is from none of those writers */
+
+	/* Private. */
+	uint32_t searches; /* that have not ended */
+	enum outcome outcome;
 };
 
 /* Record the versions of all keys. Ends with OUTCOME_BUSY if a transaction has locked one. */
