@@ -46,7 +46,8 @@ void drive_ranges(const struct drive *d, struct schedule *s);
 void drive_service(const struct drive *d, struct schedule *s);
 void drive_floor(const struct drive *d, struct schedule *s);
 
-/* These print their own results (service_flood.c). */
+/* These print their own results (service_flood.c and service_watches.c). */
+_Noreturn void drive_watches(const struct drive *d, struct schedule *s);
 _Noreturn void drive_flood(const struct drive *d, struct schedule *s);
 _Noreturn void drive_neighbour(const struct drive *d, struct schedule *s);
 

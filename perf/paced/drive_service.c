@@ -47,6 +47,14 @@ _Noreturn void drive_flood(const struct drive *d, struct schedule *s)
 	flood_run(d->load);
 }
 
+_Noreturn void drive_watches(const struct drive *d, struct schedule *s)
+{
+	options.endpoints = d->address;
+	service_schedule = s;
+	watches_run(d->items);
+	exit(0);
+}
+
 _Noreturn void drive_neighbour(const struct drive *d, struct schedule *s)
 {
 	options.endpoints = d->address;

@@ -11,7 +11,7 @@ static const char usage[] =
 	"usage: paced_load DRIVER ADDRESS [NAME=VALUE...]\n"
 	"Drivers: cairn, redis, memcached, ranges, service, flood, neighbour, echo, reflect, "
 	"floor, control,\n"
-	"         template, calls\n"
+	"         template, calls, watches\n"
 	"  load=NAME      Redis: multi (MULTI and EXEC), merged (MGET or MSET), queue (LPUSH and\n"
 	"                 RPOP) or absent. The drivers ranges, service, flood and calls have "
 	"others.\n"
@@ -130,7 +130,7 @@ int main(int argc, char **argv)
 			{ "neighbour", drive_neighbour }, { "floor", drive_floor },
 			{ "echo", drive_echo },		  { "reflect", drive_reflect },
 			{ "control", drive_control },	  { "template", drive_template },
-			{ "calls", drive_calls } };
+			{ "calls", drive_calls },	  { "watches", drive_watches } };
 	static struct schedule schedule;
 
 	for (size_t i = 0; argc >= 3 && i < ARRAY_LEN(drivers); i++) {

@@ -30,6 +30,9 @@ void lease_run_handovers(uint32_t count);
 void lease_run_locks(uint32_t count);
 void lease_run_renewals(uint32_t leases);
 
+#define WATCHES_COUNT_MAX 15000u
+void watches_run(uint32_t count);
+
 _Noreturn void flood_run(const char *name);
 void flood_run_neighbour(void);
 

@@ -186,6 +186,10 @@ if build_benchmarks
     args: [files('operations/bench_latency.py'), meson.project_build_root()],
     suite: ['smoke', 'operations'], depends: programs + load_generators, is_parallel: false,
     timeout: 600)
+  test('smoke_bench_growth', python,
+    args: [files('operations/bench_growth.py'), meson.project_build_root()],
+    suite: ['smoke', 'operations'], depends: programs + load_generators, is_parallel: false,
+    timeout: 300)
   test('smoke_bench_breadth', python,
     args: [files('operations/bench_breadth.py'), meson.project_build_root()],
     suite: ['smoke', 'operations'], depends: programs + load_generators, is_parallel: false,
