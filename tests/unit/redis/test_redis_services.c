@@ -37,7 +37,7 @@ static void refusals_name_hosted_databases(void **state)
 		"llen a",
 		"hexpire h 1 fields 1 f",
 		"hsetex h fields 1 f v",
-		"hset h f @70000",
+		"hset h f @1048576",
 		"setrange a 2000000 x",
 		"client tracking on",
 		"function list",
