@@ -26,7 +26,7 @@ class WatchLab(Lab):
                  data="".join(f"{key}\t{value}\n" for key, value in records))
 
     def stored(self, prefix):
-        lines = self.ctl("kv", "export", code=0).out.splitlines()
+        lines = self.ctl("kv", "export", "--drop-ttl", code=0).out.splitlines()
         return dict(line.split("\t") for line in lines if line.startswith(prefix))
 
     def total(self, name):
