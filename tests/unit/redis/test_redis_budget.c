@@ -87,6 +87,19 @@ static void a_throttled_exec_runs_once(void **state)
 	talk(&a, "strlen k;get other", ":1000001;$1 1");
 }
 
+/* Gateways keep the users whose lines have not changed, and edit the lines in place. */
+static void an_acl_change_affects_only_its_user(void **state)
+{
+	(void)state;
+	talk(&a,
+	     "acl setuser u on >p ~* +get;acl setuser u1 on >p ~* +get;acl setuser v on >p +get",
+	     "+OK;+OK;+OK");
+	talk(&b, "auth u1 p;get k;auth v p;get k", "+OK;$-1;+OK;-NOPERM");
+	talk(&a, "acl deluser u none;acl setuser v ~*;acl setuser u1 -get;acl users",
+	     ":1;+OK;+OK;*3 $7 default $1 v $2 u1");
+	talk(&b, "get k;auth u p;auth u1 p;get k", "$-1;-WRONGPASS;+OK;-NOPERM");
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -95,6 +108,7 @@ int main(void)
 		TEST(a_queue_that_reads_directly_yields),
 		TEST(an_exec_that_scans_too_much_changes_nothing),
 		TEST(a_throttled_exec_runs_once),
+		TEST(an_acl_change_affects_only_its_user),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -453,38 +453,60 @@ bool acl_allows(struct request *r)
 /* Return the first of the user's lines, or a text without data. */
 static struct text find_line(struct text lines, struct text name)
 {
-	const uint8_t *at;
+	const size_t name_at = strlen("user ");
 
-	while (name.bytes > 0 && (at = memmem(lines.data, lines.bytes, name.data, name.bytes))) {
-		const uint8_t *before = memrchr(lines.data, '\n', (size_t)(at - lines.data));
-
-		lines = text_from(lines, before ? (size_t)(before + 1 - lines.data) : 0);
+	while (name.bytes > 0 && lines.bytes > 0) {
 		struct text line = text_split(&lines, '\n');
+		bool is_likely =
+			line.bytes > name_at && text_begins(text_from(line, name_at), name);
 
-		if (text_equal(user_line_name(line), name))
+		if (is_likely && text_equal(user_line_name(line), name))
 			return line;
 	}
 	return (struct text) { 0 };
 }
 
-/* Return the user's line, or an empty text. Appends all other lines to `others`, if not NULL. */
-static struct text line_of(struct text lines, struct text name, struct buffer *others)
+/* Return the user's line, or an empty text. */
+static struct text line_of(struct text lines, struct text name)
 {
-	const struct text first = find_line(lines, name);
+	const struct text line = find_line(lines, name);
 
-	for (struct text line = first; others && line.data; line = find_line(lines, name)) {
-		const size_t at = (size_t)(line.data - lines.data);
-
-		buffer_add(others, (struct text) { lines.data, at });
-		lines = text_from(lines, min_u64(at + line.bytes + 1, lines.bytes));
-	}
-	if (others && lines.bytes > 0) {
-		buffer_add(others, lines);
-		buffer_add(others, text_of(lines.data[lines.bytes - 1] == '\n' ? "" : "\n"));
-	}
-	if (first.data)
-		return first;
+	if (line.data)
+		return line;
 	return text_of(text_equal(name, text_of("default")) ? USER_DEFAULT_LINE : "");
+}
+
+/*
+ * Replace a part of the stored lines. The changes of a batch share one copy, which is written
+ * whole and without a TTL.
+ */
+static void replace(struct item *item, size_t at, size_t bytes, struct text added)
+{
+	item_set(item, ITEM_STRING, item_value(item), ITEM_CLEAR);
+	memcpy(item_splice(item, ITEM_STRING, at, bytes, added.bytes), added.data, added.bytes);
+}
+
+/* Returns false if the user has no line. */
+static bool remove_lines(struct item *item, struct text name)
+{
+	size_t at = 0;
+	bool found = false;
+
+	for (struct text line; (line = find_line(text_from(item_value(item), at), name)).data;
+	     found = true) {
+		at = (size_t)(line.data - item->value.data);
+		replace(item, at, min_u64(line.bytes + 1, item->value.bytes - at), text_of(""));
+	}
+	return found;
+}
+
+static void append_line(struct item *item, struct text line)
+{
+	const struct text lines = item_value(item);
+
+	if (lines.bytes > 0 && lines.data[lines.bytes - 1] != '\n')
+		replace(item, lines.bytes, 0, text_of("\n"));
+	replace(item, item_value(item).bytes, 0, line);
 }
 
 static void confirmed(struct alarm *t)
@@ -561,7 +583,7 @@ static bool is_supported(struct request *r, const struct user *u)
 static size_t setuser_run(struct job *j, struct item *item)
 {
 	struct request *r = request_of(j);
-	struct buffer lines = { 0 };
+	struct buffer line = { 0 };
 
 	if (!user_is_name(r->argv[2]) || r->query_bytes > LINES_BYTES_MAX) {
 		reply_error(&r->reply,
@@ -569,22 +591,27 @@ static size_t setuser_run(struct job *j, struct item *item)
 			    "characters, and rules are limited to 256 KiB");
 		return 0;
 	}
-	struct user *u = user_read(line_of(item_value(item), r->argv[2], &lines));
+	const struct text old = find_line(item_value(item), r->argv[2]);
+	const size_t other_bytes = item_value(item).bytes - old.bytes;
+	struct user *u = user_read(old.data ? old : line_of(text_of(""), r->argv[2]));
 
 	u = u ? u : user_new(r->argv[2]);
 	if (apply_rules(r, u) && is_supported(r, u)) {
-		user_write(u, &lines);
-		buffer_add(&lines, text_of("\n"));
-		if (lines.bytes > LINES_BYTES_MAX)
+		user_write(u, &line);
+		buffer_add(&line, text_of("\n"));
+		if (other_bytes + line.bytes > LINES_BYTES_MAX + (old.data != NULL))
 			reply_error(&r->reply,
 				    "ERR the rules of all users are limited to 256 KiB in total");
 		else
 			reply_ok(&r->reply);
 	}
-	if (!reply_is_error(&r->reply))
-		item_copy(item, ITEM_STRING, buffer_text(&lines), ITEM_CLEAR);
+	if (!reply_is_error(&r->reply)) {
+		if (old.data)
+			remove_lines(item, r->argv[2]);
+		append_line(item, buffer_text(&line));
+	}
 	user_free(u);
-	buffer_free(&lines);
+	buffer_free(&line);
 	return 0;
 }
 
@@ -596,7 +623,6 @@ void acl_setuser(struct request *r)
 static size_t deluser_run(struct job *j, struct item *item)
 {
 	struct request *r = request_of(j);
-	struct buffer others = { 0 };
 	int64_t count = 0;
 
 	for (uint32_t i = 2; i < r->argc; i++) {
@@ -605,14 +631,9 @@ static size_t deluser_run(struct job *j, struct item *item)
 			return 0;
 		}
 	}
-	for (uint32_t i = 2; i < r->argc; i++, others.bytes = 0) {
-		if (line_of(item_value(item), r->argv[i], &others).bytes == 0)
-			continue;
-		item_copy(item, ITEM_STRING, buffer_text(&others), ITEM_CLEAR);
-		count++;
-	}
+	for (uint32_t i = 2; i < r->argc; i++)
+		count += remove_lines(item, r->argv[i]);
 	reply_integer(&r->reply, count);
-	buffer_free(&others);
 	return 0;
 }
 
@@ -657,28 +678,30 @@ static void reply_user(struct reply *reply, const struct user *u)
 static void reply_lines_of(struct request *r, struct text lines)
 {
 	struct reply listed = reply_temporary(&r->reply);
-	struct buffer users = { 0 }, others = { 0 };
-
-	(void)maxmemory_in(lines, &users);
-	struct text line = line_of(buffer_text(&users), text_of("default"), &others);
+	const struct text usual = text_of("default");
+	struct buffer users = { 0 };
 	size_t count = 1;
 
-	for (lines = buffer_text(&others);; line = text_split(&lines, '\n'), count++) {
+	(void)maxmemory_in(lines, &users);
+	struct text line = line_of(buffer_text(&users), usual);
+
+	reply_bulk(&listed, text_is(r->argv[1], "users") ? usual : line);
+	for (lines = buffer_text(&users); lines.bytes > 0;) {
+		line = text_split(&lines, '\n');
+		if (text_equal(user_line_name(line), usual))
+			continue;
 		reply_bulk(&listed, text_is(r->argv[1], "users") ? user_line_name(line) : line);
-		if (lines.bytes == 0)
-			break;
+		count++;
 	}
 	reply_array(&r->reply, count);
 	reply_take(&r->reply, &listed);
-	buffer_free(&others);
 	buffer_free(&users);
 }
 
 static size_t show_run(struct job *j, struct item *item)
 {
 	struct request *r = request_of(j);
-	struct user *u =
-		r->argc > 2 ? user_read(line_of(item_value(item), r->argv[2], NULL)) : NULL;
+	struct user *u = r->argc > 2 ? user_read(line_of(item_value(item), r->argv[2])) : NULL;
 
 	if (r->argc == 2)
 		reply_lines_of(r, item_value(item));
