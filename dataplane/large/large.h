@@ -52,17 +52,18 @@ struct large {
 	uint32_t held_count[SHARDS_MAX]; /* held messages that carry entries */
 	struct body_gone gone[64];	 /* ring of the most recent reports */
 	uint32_t gone_next;
-	uint32_t turn;	     /* last attempt number given to a transfer */
-	uint64_t number;     /* counter for body names */
-	uint64_t collect_ns; /* time of the next garbage collection of bodies */
-	uint64_t quiet_ns;   /* until then, collect only together with new fragments */
-	uint64_t wait_ns;    /* retransmission timeout for fragments */
-	uint32_t open;	     /* active transfers */
-	uint32_t clients;    /* active transfers from clients */
-	uint32_t end;	     /* transfers from this index on are unused */
-	uint64_t dequeue_ns; /* when to retry queued updates that lack memory, or 0 */
-	bool received;	     /* a fragment arrived in this poll iteration */
-	bool is_reading;     /* the first of spilled_wants waits for the spill file */
+	uint32_t turn;		  /* last attempt number given to a transfer */
+	uint64_t number;	  /* counter for body names */
+	uint64_t collect_ns;	  /* time of the next garbage collection of bodies */
+	uint64_t quiet_ns;	  /* until then, collect only together with new fragments */
+	uint64_t wait_ns;	  /* retransmission timeout for fragments */
+	uint64_t messages_served; /* tx_messages after the last large_serve */
+	uint32_t open;		  /* active transfers */
+	uint32_t clients;	  /* active transfers from clients */
+	uint32_t end;		  /* transfers from this index on are unused */
+	uint64_t dequeue_ns;	  /* when to retry queued updates that lack memory, or 0 */
+	bool received;		  /* a fragment arrived in this poll iteration */
+	bool is_reading;	  /* the first of spilled_wants waits for the spill file */
 	struct want_queue wants, spilled_wants;
 	struct transfer transfers[TRANSFERS_MAX];
 	struct transfer_queue queue;

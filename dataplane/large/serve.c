@@ -159,14 +159,19 @@ static uint32_t serve_spilled(struct large *l)
 
 uint32_t large_serve(struct large *l)
 {
+	const bool is_alone = l->base->count.tx_messages == l->messages_served;
+	const uint32_t limit = is_alone ? PIECES_PER_TRAIN : PIECES_PER_POLL;
 	struct want_queue *q = &l->wants;
 	uint32_t sent = 0;
 
-	for (; sent < PIECES_PER_POLL && q->head != q->tail; sent++) {
+	for (; sent < limit && q->head != q->tail; sent++) {
 		if (is_spilled(l, want_at(q, q->head)))
 			enqueue(&l->spilled_wants, *want_at(q, q->head++));
 		else
 			q->head += !serve(l, want_at(q, q->head));
 	}
-	return l->spilled_wants.head == l->spilled_wants.tail ? sent : sent + serve_spilled(l);
+	if (l->spilled_wants.head != l->spilled_wants.tail)
+		sent += serve_spilled(l);
+	l->messages_served = l->base->count.tx_messages;
+	return sent;
 }

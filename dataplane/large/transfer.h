@@ -25,8 +25,9 @@
 #define TRANSFERS_OFFERED   64u /* slots for offered bodies: the load of two peers */
 #define TRANSFER_PEER_BYTES (4u << 20) /* in flight from one node or client */
 #define PIECE_WANTS_MAX	    128u
-#define PIECES_PER_POLL	    8u
-#define NEED_SHARES	    8u /* unreferenced bodies may use need/8 of the store */
+#define PIECES_PER_POLL	    8u	/* in a poll iteration that has sent other messages */
+#define PIECES_PER_TRAIN    44u /* in any other: as many as one system call can send */
+#define NEED_SHARES	    8u	/* unreferenced bodies may use need/8 of the store */
 
 /*
  * Priority of a transfer. To avoid deadlock, a transfer must never wait for memory held by

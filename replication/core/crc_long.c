@@ -26,7 +26,7 @@ static inline uint64_t multiply(uint64_t crc, uint32_t factor)
 	return product;
 }
 
-uint32_t crc32c_update_long(uint32_t crc, const void *data, size_t bytes)
+__attribute__((noinline)) uint32_t crc32c_update_long(uint32_t crc, const void *data, size_t bytes)
 {
 	const uint8_t *p = data;
 

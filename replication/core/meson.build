@@ -1,8 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
-replication_sources += files('edit.c', 'flush_marker.c', 'number.c',
+replication_sources += files('crc_long.c', 'edit.c', 'flush_marker.c', 'number.c',
   'replica_common.c', 'slot.c', 'types.c',
   'value_meta.c')
-replication_other_sources += files('crc_long.c')
 subdir('expiry')
 subdir('session')
 subdir('space')

@@ -22,6 +22,7 @@ struct body_fetch {
 	uint8_t doublings_last; /* its value after the latest timeout */
 	uint64_t turn;		/* who began sooner has a lower one */
 	uint64_t came_ns;
+	uint32_t summed, crc; /* the number of leading fragments, and their checksum */
 	struct reference reference;
 	struct pieces pieces;
 };
@@ -30,8 +31,8 @@ struct body_fetch {
 #define BODY_FETCHES 32u /* at once */
 
 /*
- * The client starts no further large read while this many fragments are in flight. A socket
- * buffer holds about 180.
+ * The client starts no further large read while this many fragments are in flight, unless the path
+ * and the socket buffer allow more. The smallest buffer holds about 180.
  */
 #define BODY_PIECES 64u
 

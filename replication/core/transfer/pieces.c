@@ -12,7 +12,7 @@ void pieces_begin(struct pieces *p, uint32_t bytes)
 {
 	must(bytes >= 1 && bytes <= BODY_BYTES_MAX);
 	memset(p, 0, offsetof(struct pieces, asked));
-	p->window = p->window_max = PIECES_WINDOW;
+	p->window = p->window_max = p->rack_window = PIECES_WINDOW;
 	p->bytes = bytes;
 	p->count = p->missing = pieces_of(bytes);
 }
@@ -39,6 +39,18 @@ void pieces_adapt(struct pieces *p, uint64_t queue_ns, uint32_t window_max)
 	p->window = min_u32(p->window, p->window_max);
 }
 
+void pieces_for_client(struct pieces *p, uint32_t window)
+{
+	p->rack_window = PIECES_WINDOW_CLIENT;
+	p->window = max_u32(p->window, min_u32(window, p->window_max));
+}
+
+/* A whole window at once is harmless only on a path that delivers it promptly. */
+uint32_t pieces_next_window(const struct pieces *p)
+{
+	return p->rtt_us <= PIECES_PROMPT_US ? min_u32(p->window, PIECES_WINDOW_CLIENT) : 0;
+}
+
 uint64_t pieces_timeout_ns(const struct pieces *p, uint64_t least_ns)
 {
 	return max_u64(least_ns, 2000ull * min_u32(p->rtt_us, PIECES_RTT_US_MAX));
@@ -63,7 +75,8 @@ static void adapt_window(struct pieces *p, uint32_t rtt_us)
 	else if (queued_us < p->queue_us / 4)
 		p->window++;
 	p->window = min_u32(p->window,
-			    min_u32(p->window_max, pieces_window_for(p->base_us / USEC_PER_MSEC)));
+			    max_u32(pieces_window_for(p->base_us / USEC_PER_MSEC), p->rack_window));
+	p->window = min_u32(p->window, p->window_max);
 }
 
 /* ---- requests -------------------------------------------------------------------------------- */
@@ -140,7 +153,7 @@ uint64_t pieces_request(struct pieces *p, uint32_t *ret_first, uint64_t now_ns)
 		return 1;
 	}
 	/* Wait for enough space in the window to be worth a request. */
-	if (p->asked_count + min_u32(p->window / 4, PIECES_WINDOW) > p->window)
+	if (p->asked_count + min_u32(p->window / 4, PIECES_WINDOW_CLIENT / 4) > p->window)
 		return 0;
 	while (wanted == 0 && (p->lost_count != 0 || p->next != p->count)) {
 		*ret_first = p->lost_count != 0 ? first_lost(p) : p->next;

@@ -13,12 +13,13 @@
 
 #include "replication/core/types.h"
 
-#define PIECES_MAX	  ((BODY_BYTES_MAX + PIECE_BYTES - 1) / PIECE_BYTES)
-#define PIECES_WINDOW	  32u /* fragments in flight at first */
-#define PIECES_WINDOW_MAX 448u
-#define PIECES_OVERTAKEN  8u
-#define PIECE_PARTS	  4u
-#define PIECE_PART_BYTES  (PIECE_BYTES / PIECE_PARTS)
+#define PIECES_MAX	     ((BODY_BYTES_MAX + PIECE_BYTES - 1) / PIECE_BYTES)
+#define PIECES_WINDOW	     32u /* fragments in flight at first */
+#define PIECES_WINDOW_MAX    448u
+#define PIECES_WINDOW_CLIENT 176u /* four trains; see pieces_for_client */
+#define PIECES_OVERTAKEN     8u
+#define PIECE_PARTS	     4u
+#define PIECE_PART_BYTES     (PIECE_BYTES / PIECE_PARTS)
 
 /* A value up to this size is sent with its message, without waiting for a request. */
 #define PUSH_PIECES_MAX 7u
@@ -33,6 +34,7 @@ struct pieces {
 	uint32_t lost_count;
 	uint32_t asked_count;
 	uint32_t window, window_max;
+	uint32_t rack_window;	  /* the largest window if the round trip is short */
 	uint32_t queue_us;	  /* see pieces_adapt */
 	uint32_t base_us, rtt_us; /* the shortest and the latest round trip; 0 if unknown */
 	bool is_probing;	  /* the next request repeats only the last fragment in flight */
@@ -60,6 +62,15 @@ static inline uint32_t pieces_window_for(uint32_t base_ms)
 {
 	return min_u32(max_u32(base_ms * 2 * PIECES_WINDOW, PIECES_WINDOW), PIECES_WINDOW_MAX);
 }
+
+/*
+ * Call after pieces_adapt for a client's read. Its window may grow within a rack too, because the
+ * fragments queue at no node. `window` is from pieces_next_window, or 0.
+ */
+void pieces_for_client(struct pieces *p, uint32_t window);
+
+/* Returns the window with which the next transfer on the path may start. */
+uint32_t pieces_next_window(const struct pieces *p);
 
 /* Returns the timeout for the next fragment, which is at least least_ns. */
 uint64_t pieces_timeout_ns(const struct pieces *p, uint64_t least_ns);

@@ -212,12 +212,46 @@ static void other_metadata_is_passed_on(void **state)
 	assert_false(value_meta_ok(v, sizeof(v)));
 }
 
+/* Transfers 1 MiB with a fixed round trip, and returns the most fragments that were in flight. */
+static uint32_t read_as_client(struct pieces *p, uint32_t window, uint32_t socket_pieces,
+			       uint64_t rtt_ns)
+{
+	uint32_t most = 0, first, received = 0;
+
+	pieces_begin(p, BODY_BYTES_MAX);
+	pieces_adapt(p, 1000000, socket_pieces);
+	pieces_for_client(p, window);
+	for (uint64_t now_ns = 1000; p->missing != 0;) {
+		while (pieces_request(p, &first, now_ns) != 0)
+			continue;
+		most = max_u32(most, p->asked_count);
+		now_ns += rtt_ns;
+		for (; received < p->next; received++)
+			pieces_take(p, received * PIECE_BYTES, piece_length(p->bytes, received),
+				    now_ns);
+	}
+	return most;
+}
+
+static void a_client_keeps_its_window_only_on_a_short_path(void **state)
+{
+	static struct pieces p;
+
+	(void)state;
+	assert_int_equal(read_as_client(&p, 0, PIECES_WINDOW_MAX, 50000), PIECES_WINDOW_CLIENT);
+	assert_int_equal(pieces_next_window(&p), PIECES_WINDOW_CLIENT);
+	assert_int_equal(read_as_client(&p, PIECES_WINDOW_CLIENT, 60, 50000), 60);
+	read_as_client(&p, 0, PIECES_WINDOW_MAX, 20000000);
+	assert_int_equal(pieces_next_window(&p), 0);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(bodies_arrive_intact),
 		cmocka_unit_test(only_lost_fragments_are_requested_again),
 		cmocka_unit_test(malformed_fragments_are_rejected),
+		cmocka_unit_test(a_client_keeps_its_window_only_on_a_short_path),
 		cmocka_unit_test(metadata_is_documented),
 		cmocka_unit_test(other_metadata_is_passed_on),
 	};
