@@ -371,6 +371,8 @@ unit_tests = [
   {'name': 'bench_results', 'deps': bench_results_dep},
   {'name': 'api_capacity', 'deps': cairnd_dep},
   {'name': 'api_log', 'deps': cairnd_dep},
+  {'name': 'outage', 'deps': [cairnd_dep, cli_dep],
+    'sources': files('../mgmt/cairnctl/monitoring/period.c')},
   {'name': 'cluster_state', 'deps': telemetry_dep},
   {'name': 'node_status', 'deps': status_dep},
   {'name': 'cluster_reasons', 'deps': cairnd_dep},

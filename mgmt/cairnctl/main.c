@@ -283,11 +283,12 @@ static const struct ctl_command commands[] = {
 	 NULL, options_status, leader_show, 0, 0, .effect = CTL_LOOKS},
 	{"leader transfer", "[NODE]", "Transfer view service leadership to another node",
 	 NULL, options_transfer, leader_transfer, 0, 1, .effect = CTL_CHANGES},
-	{"events", "", "Show view changes, elections, failures and operator commands",
+	{"events", "", "Show outages, failures, view changes and operator commands",
 	 "Merges the events of all reachable nodes in time order. The AT column names the\n"
 	 "node that reported the event. A bulk_deletion event has the time at which the\n"
 	 "deletion started, which backups restore --until accepts.",
-	 options_events, events_show, 0, 0, .effect = CTL_LOOKS},
+	 options_events, events_show, 0, 0, .effect = CTL_LOOKS,
+	 .traits = CTL_SELECTS_PERIOD},
 	{"status", "", "Show the status of the cluster and its nodes",
 	 "The cluster status is HEALTHY, WARNINGS, DEGRADED, INCONSISTENT, READ_ONLY,\n"
 	 "RECOVERING or NO_QUORUM. If only one node is queried and it is not in service,\n"

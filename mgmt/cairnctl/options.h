@@ -156,7 +156,8 @@ static const struct ctl_option options_cluster_verify[] = {
 static const struct ctl_option options_events[] = {
 	OPTION_DIR, OPTION_SOCKET, OPTION_HOSTS,
 	{"follow", NULL, "keep printing new events", 'f'},
-	{"since", "TIME", "show only events from the last TIME, e.g. 10m", 0},
+	{"since", "TIME", "start at this time or age, e.g. 03:00 or 10m", 0},
+	{"until", "TIME", "end at this time or age", 0},
 	{0},
 };
 #define OPTIONS_PROVISION \

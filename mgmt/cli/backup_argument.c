@@ -42,9 +42,14 @@ static const char *source_of(const struct ctl_call *call)
 	return reads_backups && call->argument_count == 1 ? call->argument[0] : NULL;
 }
 
+static const char *until_of(const struct ctl_call *call)
+{
+	return args_has_trait(call, CTL_SELECTS_PERIOD) ? NULL : args_option(call, "until");
+}
+
 bool backup_argument_is_relative(const struct ctl_call *call)
 {
-	const char *text = args_option(call, "until");
+	const char *text = until_of(call);
 	uint64_t now_ms = clock_unix_ms(), first, second;
 
 	return text && backup_moment_parse(text, now_ms, &first) &&
@@ -53,7 +58,7 @@ bool backup_argument_is_relative(const struct ctl_call *call)
 
 int backup_argument_read_until(const struct ctl_call *call, uint64_t now_ms)
 {
-	const char *text = args_option(call, "until"), *source = source_of(call);
+	const char *text = until_of(call), *source = source_of(call);
 
 	request.now_ms = now_ms != 0 ? now_ms : clock_unix_ms();
 	int rc = backup_source_parse_time(text, &request, output_feedback());

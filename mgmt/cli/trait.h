@@ -58,6 +58,8 @@ enum ctl_trait {
 	CTL_RESTORES = 1 << 18,
 	/* It reads the backups that its argument names, or else those of the cluster's schedule. */
 	CTL_INSPECTS_BACKUPS = 1 << 19,
+	/* Its --until ends a period, and selects no backup. */
+	CTL_SELECTS_PERIOD = 1 << 20,
 };
 
 #endif

@@ -69,7 +69,8 @@
  * POST audit?by=..&text=..   200, {"record": n}: the record has been logged
  * GET  audit?record=n        {"kept": bool}: the record is durable
  * GET  overview?after=N      {"state": the cluster status from this node alone, "status",
- *                "links": [{"a", "b", "up", "rtt_us"}], "samples": those
+ *                "links": [{"a", "b", "up" (null if unknown), "rtt_us"}],
+ *                "pages": [{"name", "url"}] of the other nodes, "samples": those
  *                after N (mgmt/telemetry/history.h), "events": the newest}
  * GET  top       {"node", "seen_permille": share of requests captured, "programs", "keys"} since
  *                the previous request; empty the first time (mgmt/telemetry/busiest.h)

@@ -65,6 +65,10 @@ const struct alert alerts[] = {
 	  "The in-memory store on " NODE " is nearly full",
 	  "Delete keys, or raise [memory] keys_max and value_bytes and run cairnctl cluster "
 	  "restart" },
+	/* The hour of waiting outlasts the forecast that a finished import leaves behind. */
+	{ "CairnFullTomorrow", "cairn_capacity_remaining_seconds", "min by (job) (@) < 25 * 3600",
+	  "1h", "warning", "At the current growth, the cluster will be full within a day",
+	  "Run cairnctl status to see the limit, then delete keys or raise it" },
 	{ "CairnAuthRejections", "cairn_auth_rejected_total",
 	  "(sum by (job, instance) (increase(@{reason!=\"unknown_channel\"}[5m])) > 10)" NAMED,
 	  "5m", "warning", NODE " keeps rejecting frames or requests",

@@ -5,6 +5,7 @@
 
 #include "mgmt/common/config.h"
 #include "mgmt/common/deletion_event.h"
+#include "replication/core/time_units.h"
 
 /* Format n with three significant digits. Each unit is 1000 times the previous one. */
 static const char *three_digits(uint64_t n, const char *const *units, char out[DISPLAY_BYTES])
@@ -24,6 +25,22 @@ const char *display_time(uint64_t us, char out[DISPLAY_BYTES])
 	static const char *const units[] = { "us", "ms", "s", NULL };
 
 	return three_digits(us, units, out);
+}
+
+const char *display_duration(uint64_t ms, char out[DISPLAY_BYTES])
+{
+	unsigned s = (unsigned)min_u64(ms / MSEC_PER_SEC, UINT32_MAX), min = s / SEC_PER_MIN;
+
+	if (s == 0)
+		snprintf(out, DISPLAY_BYTES, "%u ms", (unsigned)ms);
+	else if (s < 2 * SEC_PER_MIN)
+		snprintf(out, DISPLAY_BYTES, "%u.%u s", s, (unsigned)(ms / 100 % 10));
+	else if (s < 2 * SEC_PER_HOUR)
+		snprintf(out, DISPLAY_BYTES, "%u min %u s", min, (unsigned)(s % SEC_PER_MIN));
+	else
+		snprintf(out, DISPLAY_BYTES, "%u h %u min", (unsigned)(s / SEC_PER_HOUR),
+			 (unsigned)(s % SEC_PER_HOUR / SEC_PER_MIN));
+	return out;
 }
 
 const char *display_count(uint64_t n, char out[DISPLAY_BYTES])

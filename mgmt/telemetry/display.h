@@ -14,6 +14,9 @@
 const char *display_time(uint64_t us, char out[DISPLAY_BYTES]);
 const char *display_count(uint64_t n, char out[DISPLAY_BYTES]);
 
+/* Formats a duration for a sentence: "850 ms", "38.4 s", "12 min 5 s" or "3 h 20 min". */
+const char *display_duration(uint64_t ms, char out[DISPLAY_BYTES]);
+
 /*
  * Return a key as a new string, with unprintable bytes as \xHH. Reads at most DISPLAY_KEY_BYTES and
  * appends "..." if the key is longer.
@@ -27,7 +30,7 @@ json_t *display_address(uint32_t ip, uint16_t port);
  * Redact an "operator" event of the form "NAME: COMMAND ARGUMENTS". Removes the name and any
  * arguments that may be keys or file names. Returns `out`.
  */
-#define DISPLAY_REDACTED_BYTES 176u
+#define DISPLAY_REDACTED_BYTES 204u
 const char *display_redacted(const char *text, char out[DISPLAY_REDACTED_BYTES]);
 
 /* Returns true if events with this name have that form. */

@@ -164,6 +164,10 @@ const struct metric metrics[] = {
 	  "Number of keys that can still be added.", NULL },
 	{ NULL, "cairn_capacity_available_bytes", METRIC_GAUGE, "bytes", "resource", NULL,
 	  "Space left for new data, by resource: memory, log.", NULL },
+	{ NULL, "cairn_capacity_remaining_seconds", METRIC_GAUGE, "seconds", "resource", NULL,
+	  "Time until the cluster is full at the current growth, by resource: keys, memory, log. "
+	  "Absent without growth.",
+	  NULL },
 	{ NULL, "cairn_member_limits_capacity", METRIC_GAUGE, "", "node, member", NULL,
 	  "1 if the labelled node's size determines the cluster's capacity.", NULL },
 	{ "Redis gateway", "cairn_redis_healthy", METRIC_GAUGE, "", "", "Gateway healthy",

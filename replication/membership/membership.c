@@ -51,7 +51,7 @@ void membership_note(struct membership *m, enum membership_note note, uint8_t no
  */
 static void tell_view(struct membership *m)
 {
-	if (!m->view_untold || m->applied < raft_commit(m->raft))
+	if (!m->view_untold || !m->current || m->applied < raft_commit(m->raft))
 		return;
 	m->view_untold = false;
 	membership_note(m, NOTE_VIEW, m->config.node, m->view.epoch);

@@ -590,6 +590,7 @@ command("backups restore", "data", 1, draw_restore, restore_effects)
 # ---- Commands that only read. They must end, explain a failure and change nothing. ---------------
 
 for line in ("cluster info", "context list", "config get", "node list", "leader show", "events",
+             "events: --since 00:00 --until now",
              "status", "health", "latency: --for 100ms", "top: --count 1", "trace: --for 100ms",
              "metrics", "support: -", "api: /v1/counters", "keys status", "client list", "nic list",
              "nic status", "kv ttl: timed", "kv list: data/", "kv count", "kv endpoints",

@@ -147,6 +147,7 @@ smoke_tests = {
     'settings': {'timeout': 180},
     'settings_interrupted': {'timeout': 600, 'script': 'settings', 'args': 'interruptions',
       'engines': ['hermes']},
+    'status_page': {'timeout': 600},
     'targets': {'timeout': 600, 'engines': ['hermes']},
     'supervised': {'timeout': 90, 'engines': ['hermes']},
     'monitoring': {'timeout': 240},

@@ -6,6 +6,7 @@
 #include <string.h>
 #include <time.h>
 
+#include "mgmt/cairnctl/monitoring/period.h"
 #include "mgmt/cli/ask.h"
 #include "mgmt/cli/http_client.h"
 #include "mgmt/cli/members.h"
@@ -27,16 +28,19 @@ static int by_time(const void *a, const void *b)
 }
 
 /* All events of one node after *after, which moves on; as many as it tells. */
-static void collect(const char *socket, const char *name, uint64_t *after, json_t *events)
+static void collect(const char *socket, const char *name, struct period period, uint64_t *after,
+		    json_t *events)
 {
-	char error[HTTP_CLIENT_ERROR_BYTES], path[64];
+	char error[HTTP_CLIENT_ERROR_BYTES], path[128];
 	json_t *answer, *event;
 	bool more = true;
 	long status;
 	size_t i;
 
 	while (more) {
-		snprintf(path, sizeof(path), CTL_PATH_EVENTS "?after=%" PRIu64, *after);
+		snprintf(path, sizeof(path),
+			 CTL_PATH_EVENTS "?after=%" PRIu64 "&since=%" PRIu64 "&until=%" PRIu64,
+			 *after, period.since_ns, period.until_ns);
 		if (http_client_request(socket, path, false, ANSWER_MS, &status, &answer, error) <
 		    0) {
 			output_note("warning: the events of %s are incomplete: %s", name, error);
@@ -53,7 +57,16 @@ static void collect(const char *socket, const char *name, uint64_t *after, json_
 	}
 }
 
-static json_t *sorted(json_t *events, uint64_t since_ns)
+/* A node of the previous release returns the events of all times. */
+static bool overlaps(const json_t *event, struct period period)
+{
+	uint64_t start_ns = ask_number(event, "unix_ns");
+
+	return start_ns <= period.until_ns &&
+	       max_u64(start_ns, ask_number(event, "end_unix_ns")) >= period.since_ns;
+}
+
+static json_t *sorted(json_t *events, struct period period)
 {
 	size_t count = json_array_size(events);
 	json_t **list = calloc(count + 1, sizeof(json_t *));
@@ -64,7 +77,7 @@ static json_t *sorted(json_t *events, uint64_t since_ns)
 	if (list)
 		qsort(list, count, sizeof(json_t *), by_time);
 	for (size_t i = 0; list && i < count; i++)
-		if (ask_number(list[i], "unix_ns") >= since_ns)
+		if (overlaps(list[i], period))
 			json_array_append(out, list[i]);
 	free(list);
 	json_decref(events);
@@ -126,7 +139,7 @@ static void note_missing(const struct sources *s, const struct status_set *answe
 	}
 }
 
-static json_t *gather(struct sources *s, uint64_t since_ns, bool first)
+static json_t *gather(struct sources *s, struct period period, bool first)
 {
 	json_t *events = json_array();
 	const struct status_set *answers = ask_statuses(s->sockets);
@@ -139,40 +152,39 @@ static json_t *gather(struct sources *s, uint64_t since_ns, bool first)
 		const struct node_status *answer = answers->node[i];
 
 		if (answer->node.exists)
-			collect(answer->socket, answer->node.name, &s->after[i], events);
+			collect(answer->socket, answer->node.name, period, &s->after[i], events);
 	}
 	status_set_free(answers);
-	return sorted(events, since_ns);
+	return sorted(events, period);
 }
 
 int events_show(const struct ctl_call *call)
 {
 	bool follow = args_option(call, "follow") != NULL;
 	struct sources s = { 0 };
-	uint64_t since_ns = 0;
+	struct period period;
 	json_t *events;
 	bool first = true;
-	int rc = args_duration(call, "since", (struct ctl_range) { 0, 1ull << 62 }, &since_ns);
+	int rc = period_parse(args_option(call, "since"), args_option(call, "until"),
+			      clock_unix_ms(), &period);
 
 	if (!rc)
 		rc = ask_sockets(call, &s.sockets);
 	if (rc)
 		return rc;
-	if (since_ns)
-		since_ns = clock_unix_ns() - since_ns;
 	s.count = json_array_size(s.sockets);
 	s.count = s.count < ARRAY_LEN(s.after) ? s.count : ARRAY_LEN(s.after);
 	do {
 		if (!first)
 			clock_sleep_ms(args_option(call, "hosts") ? FOLLOW_SSH_MS : FOLLOW_MS);
-		events = gather(&s, since_ns, first);
+		events = gather(&s, period, first);
 		if (first && s.answered == 0)
 			rc = ask_fail_silent(call);
 		else
 			rc = print_events(call, events, first, follow);
 		json_decref(events);
 		first = false;
-	} while (follow && !rc);
+	} while (follow && !rc && clock_unix_ns() <= period.until_ns);
 	json_decref(s.sockets);
 	return rc;
 }

@@ -434,10 +434,10 @@ json_t *step_withdraw(struct step_machine *m, const json_t *request)
 /* ---- deleting a node's data ------------------------------------------------------------------ */
 
 /* The data directory may be shared, so only the files that a node creates are deleted. */
-#define DATA_FILES                                                                        \
-	"{stream-[0-9]*.{wal*,spill},streams-*.next,lost-writes*,last-backup,sole-data-"  \
-	"node," KEY_FILE_STATE "{,.spare}," SHARED_STATE_FILE "{,.new}," CTL_FILE_TRUSTED \
-	"," CTL_FILE_REJOIN "," CTL_FILE_LOCK "}"
+#define DATA_FILES                                                                    \
+	"{stream-[0-9]*.{wal*,spill},streams-*.next,lost-writes*,last-backup,events," \
+	"sole-data-node," KEY_FILE_STATE "{,.spare}," SHARED_STATE_FILE               \
+	"{,.new}," CTL_FILE_TRUSTED "," CTL_FILE_REJOIN "," CTL_FILE_LOCK "}"
 
 /* Adds the block devices among the files to `devices`. */
 static json_t *remove_matches(const char *directory, const char *pattern, json_t *devices)

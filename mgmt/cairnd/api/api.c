@@ -145,7 +145,8 @@ static void status_totals(const struct api_view *view, const struct totals *t, j
 {
 	static const char *const spaces[] = { "OK", "LOW", "FULL" };
 	const struct replica_counters *c = &t->replica;
-	uint64_t left_s = view->growth ? growth_left_s(view->growth, view->now_ns) : 0;
+	uint64_t left_s =
+		view->growth ? growth_left_s(&view->growth[RESOURCE_LOG], view->now_ns) : 0;
 
 	api_set(object, CTL_FIELD_STORE,
 		json_pack("{s:o, s:o, s:o, s:o, s:o, s:s, s:o?}", "keys", api_number(t->keys),

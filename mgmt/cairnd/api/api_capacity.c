@@ -16,8 +16,10 @@
 #define STORE_WARNING 947u
 #define REFUSING      960u /* a full log refuses growth until it has fallen to about this level */
 
-#define COMMAND_BYTES 96u
-#define NAMES_BYTES   (NODES_MAX * (MEMBERSHIP_NAME_BYTES + 2))
+#define COMMAND_BYTES  96u
+#define FORECAST_BYTES 96u
+#define RESERVED_BYTES 160u
+#define NAMES_BYTES    (NODES_MAX * (MEMBERSHIP_NAME_BYTES + 2))
 
 const struct resource_terms api_capacity_terms[RESOURCE_COUNT] = {
 	[RESOURCE_KEYS] = { "keys", "keys", "[memory] keys_max" },
@@ -157,6 +159,56 @@ static int find_shortage(const struct api_view *view, uint8_t node)
 	return -1;
 }
 
+/* ---- forecasts ------------------------------------------------------------------------------- */
+
+void api_capacity_sample(const struct api_view *view, struct growth growth[RESOURCE_COUNT])
+{
+	for (enum resource r = 0; r < RESOURCE_COUNT && api_capacity_is_current(view); r++)
+		growth_sample(&growth[r], measure_unreserved(view, r).permille, view->now_ns);
+}
+
+/* Returns 0 if the resource is not growing. */
+static uint64_t seconds_left(const struct api_view *view, enum resource r)
+{
+	return view->growth ? growth_left_s(&view->growth[r], view->now_ns) : 0;
+}
+
+static enum resource find_soonest(const struct api_view *view, enum resource otherwise)
+{
+	enum resource soonest = otherwise;
+
+	for (enum resource r = 0; r < RESOURCE_COUNT; r++) {
+		uint64_t left_s = seconds_left(view, r), least_s = seconds_left(view, soonest);
+
+		if (left_s != 0 && (least_s == 0 || left_s < least_s))
+			soonest = r;
+	}
+	return soonest;
+}
+
+/* Returns the end of a sentence about the resource `subject`, or "" without an estimate for `r`. */
+static const char *forecast(const struct api_view *view, enum resource r, enum resource subject,
+			    char text[FORECAST_BYTES])
+{
+	static const struct {
+		uint64_t seconds;
+		const char *name;
+	} units[] = { { SEC_PER_DAY, "days" },
+		      { SEC_PER_HOUR, "hours" },
+		      { SEC_PER_MIN, "minutes" } };
+	uint64_t left_s = seconds_left(view, r);
+	size_t i = 0;
+
+	if (left_s == 0)
+		return "";
+	while (i + 1 < ARRAY_LEN(units) && left_s < 2 * units[i].seconds)
+		i++;
+	snprintf(text, FORECAST_BYTES, "; at this growth rate, %s%sfull within %" PRIu64 " %s",
+		 r == subject ? "" : api_capacity_terms[r].setting, r == subject ? "" : " is ",
+		 max_u64(left_s / units[i].seconds + 1, 2), units[i].name);
+	return text;
+}
+
 /* ---- status ---------------------------------------------------------------------------------- */
 
 static const char *node_names(const struct api_view *view, uint8_t nodes, char out[NAMES_BYTES])
@@ -188,22 +240,65 @@ static json_t *resource_json(const struct resource_use *use)
 			 api_number(use->available), "limited_by", nodes);
 }
 
+/* Returns the part of a resource that hosted databases have reserved, but do not use yet. */
+static uint64_t held_in_reserve(const struct api_view *view, enum resource r)
+{
+	return measure(view, r).available - measure_unreserved(view, r).available;
+}
+
+static uint64_t reservation_of(const struct hosted *h, uint32_t index, enum resource r)
+{
+	return r == RESOURCE_KEYS ? h->catalog.database[index].reserved_keys
+				  : h->catalog.database[index].reserved_bytes;
+}
+
+static const char *describe_reserve(const struct api_view *view, enum resource r,
+				    char text[RESERVED_BYTES])
+{
+	const struct hosted *h = view->hosted;
+	char amount[API_CAPACITY_TEXT_BYTES];
+	uint32_t largest = 0;
+
+	if (held_in_reserve(view, r) == 0)
+		return "";
+	for (uint32_t i = 1; i < h->catalog.count; i++)
+		if (reservation_of(h, i, r) > reservation_of(h, largest, r))
+			largest = i;
+	snprintf(text, RESERVED_BYTES, "; %s reserved for %s %.63s",
+		 api_capacity_text(r, held_in_reserve(view, r), amount),
+		 h->catalog.count == 1 ? "the hosted database" : "hosted databases, most for",
+		 h->catalog.database[largest].name);
+	return text;
+}
+
+static json_t *resource_details_json(const struct api_view *view, enum resource r)
+{
+	struct resource_use use = measure_unreserved(view, r);
+	json_t *object = resource_json(&use);
+	uint64_t left_s = seconds_left(view, r);
+
+	api_set(object, "reserved", api_number(held_in_reserve(view, r)));
+	api_set(object, "left_s", left_s != 0 ? api_number(left_s) : json_null());
+	return object;
+}
+
 static json_t *capacity_json(const struct api_view *view)
 {
 	enum resource scarcest = find_scarcest(view);
 	struct resource_use use = measure_unreserved(view, scarcest);
 	json_t *object = resource_json(&use), *resources = json_object();
-	char amount[API_CAPACITY_TEXT_BYTES], names[NAMES_BYTES], text[PROBLEM_TEXT_BYTES];
+	char amount[API_CAPACITY_TEXT_BYTES], names[NAMES_BYTES], text[512];
+	char reserve[RESERVED_BYTES], growth[FORECAST_BYTES];
 
-	snprintf(text, sizeof(text), "%u%% used, %s available, limited by %s on %s",
+	snprintf(text, sizeof(text), "%u%% used, %s available, limited by %s on %s%s%s",
 		 use.permille / 10, api_capacity_text(scarcest, use.available, amount),
-		 api_capacity_terms[scarcest].setting, node_names(view, use.nodes, names));
+		 api_capacity_terms[scarcest].setting, node_names(view, use.nodes, names),
+		 describe_reserve(view, scarcest, reserve),
+		 forecast(view, find_soonest(view, scarcest), scarcest, growth));
 	api_set(object, "resource", json_string(api_capacity_terms[scarcest].name));
 	api_set(object, "text", api_text(text));
-	for (enum resource r = 0; r < RESOURCE_COUNT; r++) {
-		use = measure_unreserved(view, r);
-		api_set(resources, api_capacity_terms[r].name, resource_json(&use));
-	}
+	for (enum resource r = 0; r < RESOURCE_COUNT; r++)
+		api_set(resources, api_capacity_terms[r].name, resource_details_json(view, r));
 	api_set(object, "resources", resources);
 	return object;
 }
@@ -272,41 +367,19 @@ void api_capacity_status(const struct api_view *view, json_t *object)
 
 /* ---- warnings -------------------------------------------------------------------------------- */
 
-/* Returns when the log will be full, or "" if that cannot be estimated. */
-static const char *forecast(const struct api_view *view, char text[64])
-{
-	static const struct {
-		uint64_t seconds;
-		const char *name;
-	} units[] = { { SEC_PER_DAY, "days" },
-		      { SEC_PER_HOUR, "hours" },
-		      { SEC_PER_MIN, "minutes" } };
-	uint64_t left_s = view->growth ? growth_left_s(view->growth, view->now_ns) : 0;
-	size_t i = 0;
-
-	if (left_s == 0)
-		return "";
-	while (i + 1 < ARRAY_LEN(units) && left_s < 2 * units[i].seconds)
-		i++;
-	snprintf(text, 64, "; at this growth rate, full within %" PRIu64 " %s",
-		 left_s / units[i].seconds + 1, units[i].name);
-	return text;
-}
-
 static void report(const struct api_view *view, enum resource r, const char *effect, json_t *list)
 {
-	char amount[API_CAPACITY_TEXT_BYTES], names[NAMES_BYTES], buffer[64];
+	char amount[API_CAPACITY_TEXT_BYTES], names[NAMES_BYTES], buffer[FORECAST_BYTES];
 	char command[COMMAND_BYTES];
 	struct resource_use use = measure(view, r);
 	const char *where = node_names(view, use.nodes, names);
-	bool grows = r == RESOURCE_LOG && use.permille < REFUSING &&
-		     (use.nodes >> view->config->node_id & 1); /* only its own log is sampled */
+	bool grows = use.permille < REFUSING;
 	struct problem p;
 
 	problem_set(&p, r == RESOURCE_LOG ? PROBLEM_LOG_LOW : PROBLEM_STORE_LOW,
 		    "the data uses %u%% of the %s that %s on %s allows%s%s", use.permille / 10,
 		    api_capacity_text(r, use.limit, amount), api_capacity_terms[r].setting, where,
-		    effect, grows ? forecast(view, buffer) : "");
+		    effect, grows ? forecast(view, r, r, buffer) : "");
 	problem_cure(&p, "delete keys, or raise %s on %s, as in: %s", api_capacity_terms[r].setting,
 		     where, raise_command(view, r, use.nodes, command));
 	must(json_array_append_new(list, api_problem(&p)) == 0);
@@ -374,6 +447,11 @@ void api_capacity_metrics(const struct api_view *view, struct exposition *e)
 	exposition_begin(e, "cairn_capacity_available_bytes");
 	for (enum resource r = RESOURCE_MEMORY; known && r < RESOURCE_COUNT; r++)
 		exposition_sample(e, &api_capacity_terms[r].name, use[r].available);
+	exposition_begin(e, "cairn_capacity_remaining_seconds");
+	for (enum resource r = 0; known && r < RESOURCE_COUNT; r++)
+		if (seconds_left(view, r) != 0)
+			exposition_sample(e, &api_capacity_terms[r].name,
+					  seconds_left(view, r) * USEC_PER_SEC);
 	exposition_begin(e, "cairn_member_limits_capacity");
 	for (uint8_t n = 0; known && n < NODES_MAX; n++) {
 		const struct membership_node *node = &view->service->state.node[n];

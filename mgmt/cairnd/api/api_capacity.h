@@ -28,6 +28,9 @@ bool api_capacity_is_current(const struct api_view *view);
  */
 enum resource api_capacity_exhausted(const struct api_view *view);
 
+/* Call periodically, for the forecasts. */
+void api_capacity_sample(const struct api_view *view, struct growth growth[RESOURCE_COUNT]);
+
 /* Adds "capacity" to a status or health response, and "too_small" to its members. */
 void api_capacity_status(const struct api_view *view, json_t *object);
 

@@ -65,14 +65,23 @@ static bool receives_from(const struct api_view *view, uint8_t a, uint8_t b)
 	return cluster_heard(&look, a) && cluster_heard(&look, b);
 }
 
+/* A node knows nothing about the link between two nodes from which it hears nothing. */
+static json_t *link_state_json(const struct api_view *view, uint8_t a, uint8_t b)
+{
+	struct cluster_look look = api_look(view);
+
+	if (!cluster_heard(&look, a) && !cluster_heard(&look, b))
+		return json_null();
+	return json_boolean(receives_from(view, a, b) && receives_from(view, b, a));
+}
+
 static json_t *link_json(const struct api_view *view, uint8_t a, uint8_t b)
 {
 	uint32_t there = view->monitor->node[a].rtt_us[b], back = view->monitor->node[b].rtt_us[a];
 	uint32_t us = there != 0 && back != 0 ? min_u32(there, back) : there + back;
 
-	return json_pack("{s:i, s:i, s:b, s:o}", "a", a, "b", b, "up",
-			 receives_from(view, a, b) && receives_from(view, b, a), "rtt_us",
-			 us != 0 ? json_integer(us) : json_null());
+	return json_pack("{s:i, s:i, s:o, s:o}", "a", a, "b", b, "up", link_state_json(view, a, b),
+			 "rtt_us", us != 0 ? json_integer(us) : json_null());
 }
 
 static json_t *links_json(const struct api_view *view, const json_t *members)
@@ -85,6 +94,44 @@ static json_t *links_json(const struct api_view *view, const json_t *members)
 					      link_json(view, node_of(json_array_get(members, k)),
 							node_of(json_array_get(members, i))));
 	return links;
+}
+
+/* Assumes that a peer has set [metrics] listen like this node, on an address of its own. */
+static json_t *page_json(const struct config *c, uint8_t node, const char *name, uint32_t ip)
+{
+	bool is_on_data_network = c->metrics_listen.ip == c->net_address.ip;
+	struct config_endpoint at = { .ip = ip };
+	char text[CONFIG_ENDPOINT_BYTES];
+
+	for (uint32_t i = 0; i < c->peer_count && !is_on_data_network; i++)
+		if (c->peer[i].id == node && c->peer[i].control.port != 0)
+			at = c->peer[i].control;
+	at.port = c->metrics_listen.port;
+	return json_pack("{s:o, s:o}", "name",
+			 name[0] ? api_text(name) : json_sprintf("node%u", node), "url",
+			 json_sprintf("http://%s/", config_endpoint_text(&at, text)));
+}
+
+/* Returns the status pages of the other nodes. A stopped node knows only its configuration. */
+static json_t *pages_json(const struct api_view *view)
+{
+	const struct config *c = view->config;
+	struct cluster_look look = api_look(view);
+	json_t *pages = json_array();
+
+	if (c->metrics_listen.port == 0)
+		return pages;
+	for (uint32_t i = 0; !cluster_known(&look) && i < c->peer_count; i++)
+		if (c->peer[i].id != c->node_id)
+			json_array_append_new(pages, page_json(c, (uint8_t)c->peer[i].id,
+							       c->peer[i].name, c->peer[i].ip));
+	for (uint8_t n = 0; cluster_known(&look) && n < NODES_MAX; n++) {
+		const struct membership_node *peer = &view->service->state.node[n];
+
+		if (n != c->node_id && peer->want != WANT_NONE)
+			json_array_append_new(pages, page_json(c, n, peer->name, peer->ip));
+	}
+	return pages;
 }
 
 static json_t *newest_events(const struct events *events, bool redacted)
@@ -137,6 +184,7 @@ json_t *api_overview(const struct api_view *view, const struct events *events, u
 	api_set(object, CTL_FIELD_STATE, summarize(view, status));
 	api_set(object, "status", status);
 	api_set(object, "links", links_json(view, json_object_get(status, CTL_FIELD_MEMBERS)));
+	api_set(object, "pages", pages_json(view));
 	api_set(object, "samples", history_json(&view->monitor->history, after));
 	api_set(object, "events", newest_events(events, redacted));
 	return object;

@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "mgmt/cairnd/http/command.h"
+#include "mgmt/telemetry/display.h"
 
 const char *cluster_node_text(const struct membership_state *s, uint8_t node,
 			      char out[NODE_TEXT_BYTES])
@@ -27,9 +28,9 @@ static const struct {
 	[NOTE_UNREACHABLE] = { "unreachable", "%s cannot be reached by other members", true,
 			       false },
 	[NOTE_SLOW_DISK] = { "slow", "%s is slow: a durable write takes %llu us", true, true },
-	[NOTE_DISK_STALLED] = { "slow", "the disk of %s has been stalled for %llu ms", true, true },
-	[NOTE_DISK_RESUMED] = { "disk_resumed", "the disk of %s resumed after a stall of %llu ms",
-				true, true },
+	[NOTE_DISK_STALLED] = { "slow", "the disk of %s has been stalled for %s", true, true },
+	[NOTE_DISK_RESUMED] = { "disk_resumed", "the disk of %s resumed after a stall of %s", true,
+				true },
 	[NOTE_SLOW_LINK] = { "slow", "%s is slow: its shortest round trip takes %llu us", true,
 			     true },
 	[NOTE_LATE] = { "slow",
@@ -136,7 +137,7 @@ const char *cluster_note_text(const struct membership_state *state, const struct
 			      char *out, size_t bytes)
 {
 	unsigned long long value = shown_value(e);
-	char node[NODE_TEXT_BYTES];
+	char node[NODE_TEXT_BYTES], duration[DISPLAY_BYTES];
 
 	cluster_node_text(state, e->node, node);
 	if (e->note >= NOTE_COUNT || !notes[e->note].name)
@@ -158,6 +159,8 @@ const char *cluster_note_text(const struct membership_state *state, const struct
 		place_text(e, node, out, bytes);
 	else if (e->note == NOTE_DEAD && value != 0)
 		snprintf(out, bytes, "%s is dead: incarnation %llu has exited", node, value);
+	else if (e->note == NOTE_DISK_STALLED || e->note == NOTE_DISK_RESUMED)
+		snprintf(out, bytes, notes[e->note].text, node, display_duration(value, duration));
 	else if (notes[e->note].has_node && notes[e->note].has_value)
 		snprintf(out, bytes, notes[e->note].text, node, value);
 	else if (notes[e->note].has_node)

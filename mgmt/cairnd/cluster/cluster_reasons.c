@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "mgmt/common/ctl_proto.h"
+#include "mgmt/telemetry/display.h"
 #include "replication/core/wire/squeeze.h"
 #include "replication/membership/stall.h"
 
@@ -93,8 +94,8 @@ static void tell_node(const struct cluster_look *look, const struct reasons *r, 
 		return;
 	}
 	if (age_ns != CONTROL_NEVER)
-		snprintf(age, sizeof(age), "has not responded for %llu ms",
-			 (unsigned long long)(age_ns / 1000000));
+		snprintf(age, sizeof(age), "has not responded for %s",
+			 display_duration((age_ns / 1000000), (char[DISPLAY_BYTES]) { 0 }));
 	if (!cluster_heard(look, node) && heard_elsewhere(look, node))
 		tell(r, PROBLEM_LINK_CUT, "%s %s, but other nodes can reach it: the link is down",
 		     name, age);

@@ -38,6 +38,24 @@ void service_init(struct service *s, const struct config *config)
 	liveness_watch_init(&s->watch);
 }
 
+/* A restarted dataplane reports the current view again. */
+static bool is_repeated_view(const struct service *s, const struct control_event *note)
+{
+	const struct events_entry *last =
+		note->note == NOTE_VIEW ? events_find_newest(&s->events, "view") : NULL;
+
+	return last && last->value == note->value;
+}
+
+/* Only a leader reports a failure, so the report can be as late as the return of the quorum. */
+static uint64_t time_of(const struct service *s, const struct control_event *note)
+{
+	bool follows_silence = note->note == NOTE_DEAD && note->node < NODES_MAX &&
+			       s->silence[note->node].to_ns + VIEW_WAIT_NS > note->at_ns;
+
+	return follows_silence ? min_u64(s->silence[note->node].from_ns, note->at_ns) : note->at_ns;
+}
+
 /* A view's event can precede the status that lists its members. If `may_wait`, it is read later. */
 static void take_events(struct service *s, uint64_t now_ns, bool may_wait)
 {
@@ -53,6 +71,9 @@ static void take_events(struct service *s, uint64_t now_ns, bool may_wait)
 			    list[i].value > s->status.state.epoch && age < VIEW_WAIT_NS)
 				return;
 			s->seen = list[i].sequence;
+			if (is_repeated_view(s, &list[i]))
+				continue;
+			age += list[i].at_ns - time_of(s, &list[i]);
 			events_add_note(&s->events, wall_ns - age, &s->status.state, &list[i]);
 			events_log(&s->events);
 			if (list[i].note == NOTE_STRAY && list[i].node < NODES_MAX)
@@ -96,6 +117,20 @@ static void watch_links(struct service *s, uint64_t now_ns)
 			if (since_lasts(*since_ns, cluster_patience_ns(s->config), now_ns))
 				s->disconnected[n] |= (uint8_t)(1u << m);
 		}
+	}
+}
+
+static void watch_silence(struct service *s, uint64_t now_ns)
+{
+	struct cluster_look look = { .config = s->config, .service = &s->status, .now_ns = now_ns };
+
+	for (uint8_t n = 0; s->known && n < NODES_MAX; n++) {
+		uint64_t age_ns = cluster_heard_age_ns(&look, n);
+
+		if (cluster_heard(&look, n) || age_ns >= now_ns)
+			continue;
+		s->silence[n].from_ns = now_ns - age_ns + cluster_patience_ns(s->config);
+		s->silence[n].to_ns = now_ns;
 	}
 }
 
@@ -228,6 +263,7 @@ const struct control_status *service_look(struct service *s, const struct stats_
 		return NULL;
 	take_status(s);
 	watch_links(s, now_ns);
+	watch_silence(s, now_ns);
 	follow(s, region, now_ns);
 	watch_view(s, now_ns);
 	watch_mismatches(s, region, now_ns);

@@ -35,6 +35,9 @@ struct service {
 	uint64_t stuck_ns;	   /* Hermes: since when the view has had a failed member, or 0 */
 	bool view_is_stuck;	   /* for longer than a failover takes */
 	uint32_t peer_down[NODES_MAX]; /* newest incarnation handed to this region */
+	struct {
+		uint64_t from_ns, to_ns;
+	} silence[NODES_MAX]; /* the last period in which each node did not respond */
 	uint64_t mismatches; /* HELLO messages with other cluster parameters, at the last poll */
 	uint64_t mismatch_end_ns; /* until when they are reported; 0 before the first poll */
 	struct events events;

@@ -13,10 +13,11 @@
 
 #include "dataplane/port/netdev_device.h"
 #include "dataplane/port/xdp_filter.h"
+#include "mgmt/cairnd/api/api_capacity.h"
+#include "mgmt/cairnd/cluster/event_file.h"
 #include "mgmt/cairnd/daemon/routes.h"
 #include "mgmt/cairnd/monitoring/last_backup.h"
 #include "mgmt/cairnd/monitoring/region.h"
-#include "mgmt/cairnd/monitoring/totals.h"
 #include "mgmt/common/config_keys.h"
 #include "mgmt/common/ctl_proto.h"
 #include "mgmt/common/lock.h"
@@ -73,7 +74,7 @@ void daemon_look(struct daemon *d, struct api_view *ret_view)
 		.port = &d->port,
 		.metrics = &d->metrics.problem,
 		.monitor = &d->monitor,
-		.growth = &d->growth,
+		.growth = d->growth,
 		.unix_s = daemon_unix_ns() / 1000000000u,
 		.follow = &d->follow,
 		.backups = &d->backups,
@@ -105,14 +106,12 @@ static void note_small(struct daemon *d, const struct api_view *view)
 	}
 }
 
-static void note_growth(struct daemon *d, const struct api_view *view)
+static void note_outage(struct daemon *d, const struct api_view *view)
 {
-	struct totals totals;
+	struct outage_observation now = outage_observe(view, daemon_unix_ns());
 
-	if (!view->region || view->foreign || !totals_polling(view->region))
-		return;
-	totals_sum(view->region, &totals);
-	growth_sample(&d->growth, totals.log_permille, view->now_ns);
+	if (!view->foreign) /* a dataplane of another release may well be serving */
+		outage_update(&d->outage, &now, &d->service.events);
 }
 
 /* An operator needs the backup's age most during an outage, when no node can list the backups. */
@@ -270,7 +269,8 @@ static void watch(struct daemon *d)
 	note_port(d);
 	daemon_look(d, &view);
 	note_small(d, &view);
-	note_growth(d, &view);
+	note_outage(d, &view);
+	api_capacity_sample(&view, d->growth);
 	remember_backup(d, &view);
 	note_other_engine(d, &view);
 	keep_listening(d);
@@ -557,6 +557,7 @@ int daemon_run(struct daemon *d, const char *program)
 	d->capture.config = c;
 	d->backup_s = last_backup_load(c);
 	service_init(&d->service, c);
+	outage_init(&d->outage, &d->service.events, event_file_open(&d->service.events, c));
 	down_sender_open(&d->sender, c);
 	supervise_init(&d->supervisor, c, program);
 	/* A failure to start it is in the status, with the cure: stay and tell. */
@@ -579,6 +580,7 @@ int daemon_run(struct daemon *d, const char *program)
 	}
 	log_event(LOG_LEVEL_INFO, "stopped", "dataplane_pid=%d", d->supervisor.pid);
 	service_leave(&d->service);
+	event_file_close(&d->service.events);
 	capture_close(&d->capture);
 	deletion_event_close(c->control_socket, deletions);
 	http_stop(d->metrics.http);

@@ -18,6 +18,7 @@
 #include "mgmt/cairnd/node/addresses.h"
 #include "mgmt/cairnd/node/hosted.h"
 #include "mgmt/cairnd/node/monitor.h"
+#include "mgmt/cairnd/node/outage.h"
 #include "mgmt/cairnd/node/resources.h"
 #include "mgmt/cairnd/node/verification.h"
 #include "mgmt/cairnd/supervision/backups.h"
@@ -41,7 +42,8 @@ struct daemon {
 	struct latency_region latency; /* read when it is asked for */
 	struct service service;
 	struct down_sender sender;
-	struct growth growth; /* of what counts in the log */
+	struct outage outage;
+	struct growth growth[RESOURCE_COUNT];
 	struct problem small; /* api_too_small, until it serves */
 	struct problem port;  /* the interface or NIC is not there now; id NONE: it is */
 	bool other_engine;    /* than the cluster's: it was logged */

@@ -102,10 +102,14 @@ static unsigned get_events(struct daemon *d, const struct http_request *request,
 			   struct http_body *body)
 {
 	const char *after = http_argument(request, "after");
+	const char *since = http_argument(request, "since");
+	const char *until = http_argument(request, "until");
 	struct api_view view;
 
 	daemon_look(d, &view);
-	body->json = events_json(&d->service.events, after ? strtoull(after, NULL, 10) : 0);
+	body->json = events_json_between(&d->service.events, after ? strtoull(after, NULL, 10) : 0,
+					 since ? strtoull(since, NULL, 10) : 0,
+					 until ? strtoull(until, NULL, 10) : UINT64_MAX);
 	return 200;
 }
 

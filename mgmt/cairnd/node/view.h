@@ -40,7 +40,7 @@ struct api_view {
 	const struct problem *port;    /* the port is missing */
 	const struct problem *metrics; /* why the metrics port is closed */
 	const struct monitor *monitor;
-	const struct growth *growth;	      /* of the live data in the log */
+	const struct growth *growth;	      /* indexed by enum resource */
 	uint32_t former_ip;		      /* this node's address according to its log, or 0 */
 	struct control_event outdated_client; /* the last such note, or zeros */
 	uint64_t now_ns;		      /* CLOCK_MONOTONIC, as in the region */

@@ -4,12 +4,16 @@
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include <cmocka.h>
 
 #include "mgmt/cairnd/api/api_capacity.h"
 #include "mgmt/cairnd/config/config_capacity.h"
+#include "mgmt/cairnd/node/hosted.h"
+#include "mgmt/cairnd/node/monitor.h"
+#include "replication/core/time_units.h"
 
 #define MIB (1ull << 20)
 
@@ -242,12 +246,66 @@ static void a_new_node_needs_a_large_enough_log(void **state)
 	assert_int_equal(config_capacity_check_node(&view, &next, &p), 0);
 }
 
+static void the_limit_that_is_reached_first_is_forecast(void **state)
+{
+	static struct monitor monitor;
+	struct growth growth[RESOURCE_COUNT] = { 0 };
+	char *text;
+	size_t bytes;
+
+	(void)state;
+	view.growth = growth;
+	store_evenly(RESOURCE_MEMORY, 30 * MIB);
+	for (uint64_t hour = 1; hour <= 3; hour++) {
+		view.now_ns = service.updated_ns = hour * 3600 * NSEC_PER_SEC;
+		for (int i = 0; i < 2; i++)
+			region.worker[i].updated_ns = view.now_ns;
+		store_evenly(RESOURCE_KEYS, 760); /* 4% */
+		api_capacity_sample(&view, growth);
+	}
+	expect_capacity(
+		"50% used, 30.0 MiB of memory available, limited by [memory] value_bytes on "
+		"all nodes; at this growth rate, [memory] keys_max is full within 23 hours");
+	FILE *out = open_memstream(&text, &bytes);
+
+	view.monitor = &monitor;
+	api_metrics(&view, NULL, false, out);
+	fclose(out);
+	assert_non_null(strstr(text, "cairn_capacity_remaining_seconds{resource=\"keys\"} 79200"));
+	assert_null(strstr(text, "cairn_capacity_remaining_seconds{resource=\"memory\"}"));
+	free(text);
+}
+
+static void reservations_are_named(void **state)
+{
+	static struct hosted hosted = {
+		.catalog = { .count = 2,
+			     .database = { { .name = "cache", .reserved_bytes = 10 * MIB },
+					   { .name = "jobs", .reserved_bytes = 20 * MIB } } },
+		.spare = { .bytes = 60 * MIB, .keys = 19000, .log_bytes = 80 * MIB },
+		.summary.flags = SUMMARY_HOSTED_SERVES,
+	};
+
+	(void)state;
+	view.hosted = &hosted;
+	json_t *object = json_object();
+
+	api_capacity_status(&view, object);
+	assert_string_equal(
+		json_string_value(json_object_get(json_object_get(object, "capacity"), "text")),
+		"50% used, 30.0 MiB of memory available, limited by [memory] value_bytes on all "
+		"nodes; 30.0 MiB of memory reserved for hosted databases, most for jobs");
+	json_decref(object);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test_setup(the_scarcest_resource_of_the_fullest_worker_decides,
 				       make_node),
 		cmocka_unit_test_setup(the_smallest_node_is_named, make_node),
+		cmocka_unit_test_setup(the_limit_that_is_reached_first_is_forecast, make_node),
+		cmocka_unit_test_setup(reservations_are_named, make_node),
 		cmocka_unit_test_setup(lack_of_space_is_not_blamed_on_the_network, make_node),
 		cmocka_unit_test_setup(settings_that_would_fill_the_node_are_refused, make_node),
 		cmocka_unit_test_setup(more_workers_are_refused_only_for_skewed_data, make_node),

@@ -107,15 +107,15 @@ static void a_log_that_gets_too_small(void **state)
 static void a_log_that_fills(void **state)
 {
 	const uint64_t hour = 3600000000000, start = 1000 * hour;
-	struct growth g = { 0 };
+	struct growth all[RESOURCE_COUNT] = { 0 }, *g = &all[RESOURCE_LOG];
 
 	(void)state;
-	growth_sample(&g, 540, start);
-	growth_sample(&g, 549, start + 9 * hour);
-	assert_int_equal(growth_left_s(&g, start + 9 * hour), 0);
-	growth_sample(&g, 550, start + 10 * hour);
-	assert_int_equal(growth_left_s(&g, start + 10 * hour), 30 * 10 * 3600);
-	view.growth = &g;
+	growth_sample(g, 690, start);
+	growth_sample(g, 699, start + 9 * hour);
+	assert_int_equal(growth_left_s(g, start + 9 * hour), 0);
+	growth_sample(g, 700, start + 10 * hour);
+	assert_int_equal(growth_left_s(g, start + 10 * hour), 30 * 10 * 3600);
+	view.growth = all;
 	view.now_ns = start + 10 * hour;
 	set_remaining(0, (8 << 20) / 100 * 45);
 	json_t *s = api_status(&view);
@@ -123,10 +123,10 @@ static void a_log_that_fills(void **state)
 	assert_non_null(strstr(said(s, "notices", "CAIRN-0104"),
 			       "at this growth rate, full within 13 days"));
 	json_decref(s);
-	growth_sample(&g, 545, start + 20 * hour); /* it comes and goes; and takes longer now */
-	assert_int_equal(growth_left_s(&g, start + 30 * hour), 305 * 2 * 3600);
-	growth_sample(&g, 530, start + 31 * hour); /* much was deleted */
-	assert_int_equal(growth_left_s(&g, start + 31 * hour), 0);
+	growth_sample(g, 695, start + 20 * hour); /* it comes and goes; and takes longer now */
+	assert_int_equal(growth_left_s(g, start + 30 * hour), 305 * 2 * 3600);
+	growth_sample(g, 680, start + 31 * hour); /* much was deleted */
+	assert_int_equal(growth_left_s(g, start + 31 * hour), 0);
 }
 
 /* Once a node was healthy whose log had stood still for minutes. */

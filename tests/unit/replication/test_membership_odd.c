@@ -315,6 +315,7 @@ static void old_views_are_no_news(void **state)
 	told = r->node[1].notes[NOTE_VIEW];
 	rig_start(r, 1);
 	assert_true(rig_until(r, rig_members, 7, 20 * SECOND));
+	rig_run(r, SECOND);
 	told = r->node[1].notes[NOTE_VIEW] - told;
 	assert_in_range(told, 1, r->node[1].service->counters.views - 1);
 	rig_destroy(r);
