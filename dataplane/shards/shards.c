@@ -37,6 +37,9 @@ uint32_t shards_durable(struct shards *s)
 		if (s->stalled & 1ull << s->base->shard[i])
 			shards_step(s, s->base->shard[i], &ev);
 	}
+	/* A new clock's record can be in a later batch than its first TTL (D-LOGGED). */
+	if (s->log->durable < s->new_clock_seq)
+		return did;
 	for (uint16_t i = 0; i < s->base->shard_count && !s->base->apart; i++) {
 		struct event ev = { .kind = EVENT_DURABLE, .durable_seq = s->log->durable };
 

@@ -347,6 +347,8 @@ static void raft_append_commit(struct raft *r)
 		r->settled = true;
 	if (r->commit_max != 0)
 		quorum = min_u64(quorum, r->commit_max);
+	if (value[r->config.node] < r->own_disk_index)
+		quorum = min_u64(quorum, r->own_disk_index - 1);
 	commit = raft_append_copied(r, value, quorum);
 	if (commit <= r->commit)
 		return;

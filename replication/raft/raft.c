@@ -653,6 +653,11 @@ void raft_set_copies(struct raft *r, uint8_t copies)
 	r->copies = copies;
 }
 
+void raft_require_own_disk(struct raft *r)
+{
+	r->own_disk_index = r->last + 1;
+}
+
 void raft_set_commit_max(struct raft *r, uint64_t index)
 {
 	r->commit_max = index;

@@ -144,6 +144,9 @@ void raft_set_copies(struct raft *r, uint8_t copies);
 /* raft_set_commit_max: a leader commits nothing above this index by counting; 0: no limit. */
 void raft_set_commit_max(struct raft *r, uint64_t index);
 
+/* Makes a leader commit its next entry only when that entry is also durable on its own disk. */
+void raft_require_own_disk(struct raft *r);
+
 /*
  * raft_set_patience: nodes stand still for so long now and then: a follower waits so much longer
  * before it stands, and a leader before it gives up; at most three more election_ns. Leases and

@@ -160,6 +160,7 @@ struct raft {
 	struct raft_peer peers[NODES_MAX];
 	uint64_t hold;		 /* acknowledge lower entries only; 0: all */
 	uint64_t commit_max;	 /* 0: no limit */
+	uint64_t own_disk_index; /* see raft_require_own_disk */
 	uint8_t copies;		 /* of DATA, to be committed */
 	uint64_t silent_ns;	 /* no votes and no standing before */
 	uint64_t protected_ns;	 /* a leader was heard: votes for nobody else before (9.6, 6.4.1) */

@@ -236,6 +236,8 @@ if not meson.is_cross_build()
   # Only an unfinished snapshot shows that the other running node has lost committed entries.
   test('sim_snapshot_ahead', cairn_sim, suite: 'sim',
     args: [physical, '--seed', '342557012193', '--without', 'stall'])
+  # A new clock's record is in a later batch than its first TTL, and then all nodes lose power.
+  test('sim_clock_in_later_batch', cairn_sim, suite: 'sim', args: ['--seed', '861000442'])
   # Background verification pauses for a narrow link, and still clears the alarm.
   test('sim_narrow_pass', cairn_sim, suite: 'sim', args: [physical, '--seed', '170430550388'])
   # The only data that survives is on a node that knows of its own removal.

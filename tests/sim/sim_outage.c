@@ -107,32 +107,15 @@ static bool has_right_majority(const struct sim *s, bool has_fault)
 	return 2 * __builtin_popcount(right) > __builtin_popcount(o->electorate);
 }
 
-static bool has_own_clock(struct sim *s, uint8_t node)
-{
-	for (uint16_t shard = 0; shard < s->plan.shards; shard++) {
-		const struct replica *r = sim_node_replica(s, node, shard);
-
-		if (r && replica_clock_generation(r) != 0)
-			return true;
-	}
-	return false;
-}
-
 /*
- * A Raft leader commits without its own disk, which alone has the record of its new clock. A node
- * whose identity is unconfirmed logs no record, so its last one may be from a time of unset clocks.
+ * A node whose identity is unconfirmed logs no record, so its last one may be from a time of unset
+ * clocks.
  */
-static bool may_lack_record(struct sim *s, uint8_t node, const struct worker *w)
-{
-	return w->base.apart || (sim_is_raft(s) && has_own_clock(s, node) && worker_is_writing(w));
-}
-
 void sim_outage_note_writes(struct sim *s)
 {
 	for (uint8_t n = 0; n < s->plan.nodes; n++)
 		for (uint16_t i = 0; s->node[n].up && i < sim_workers(s, n); i++)
-			s->outage.may_lack_record |=
-				may_lack_record(s, n, s->node[n].worker[i].worker);
+			s->outage.may_lack_record |= s->node[n].worker[i].worker->base.apart;
 }
 
 void sim_outage_begin(struct sim *s)
