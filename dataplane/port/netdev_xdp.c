@@ -17,6 +17,8 @@
 #include "dataplane/port/netdev_plan.h"
 #include "dataplane/port/netdev_priv.h"
 
+#define UNPUBLISHED_MAX 256u /* buffers that the kernel may have discarded since its last frame */
+
 /* ---- setup ----------------------------------------------------------------------------------- */
 
 static struct port *opening; /* the port whose sockets the driver is creating */
@@ -155,15 +157,24 @@ static uint64_t missed_frames(const char *interface)
 	return strtoull(text, NULL, 10);
 }
 
-static bool is_empty(struct xdp_ring ring)
+static uint32_t length_of(struct xdp_ring ring)
 {
-	return *ring.producer == *ring.consumer;
+	uint32_t consumed = *ring.consumer;
+
+	return *ring.producer - consumed;
+}
+
+/* The kernel publishes its position in the fill ring only when it delivers a frame. */
+static bool are_rings_empty(const struct xdp_socket *s)
+{
+	return s->fill.producer && length_of(s->fill) <= UNPUBLISHED_MAX &&
+	       length_of(s->receive) == 0;
 }
 
 static bool is_starved(const struct port *port, struct xdp_socket *s)
 {
 	struct xdp_starvation_sample sample = {
-		.are_rings_empty = s->fill.producer && is_empty(s->fill) && is_empty(s->receive),
+		.are_rings_empty = are_rings_empty(s),
 		.socket_received = *s->receive.producer,
 	};
 
