@@ -39,6 +39,7 @@ smoke_tests = {
     'confirmed': {'timeout': 90},
     'congestion': {'timeout': 700},
     'device_matrix': {'timeout': 900, 'engines': ['hermes']},
+    'device_trial': {'timeout': 300, 'engines': ['hermes']},
     'faults': {'timeout': 120},
     'membership': {'timeout': 240},
     'networks': {'timeout': 120},

@@ -40,10 +40,9 @@ def render(results):
     versions = {key: " and ".join(sorted({result[key] for result in results.values()}))
                 for key in ("qemu", "linux")}
     cycles = [result["cycles"] for result in results.values() if "cycles" in result] or [0]
-    extent = " to ".join(map(str, sorted({min(cycles), max(cycles)})))
     return ("\n" + "".join(f"| {' | '.join(row)} |\n" for row in rows) +
-            f"\nThese results are from QEMU {versions['qemu']} and Linux {versions['linux']}, "
-            f"with {extent} times as many frames as the node had buffers.\n"
+            f"\nThese results are from QEMU {versions['qemu']} and Linux {versions['linux']}. "
+            f"The ratio of received frames to the node's buffers was at least {min(cycles)}.\n"
             "**No physical NIC was tested.**\n\n")
 
 

@@ -9,7 +9,7 @@ from harness.lab import crc32c, expect
 from harness.txn_steps import OPEN, RELEASE_FLOOR
 
 NODE_ID, PORTS, CLIENT_ID = 2, range(7400, 7404), 77
-BURST = 768  # below the size of a ring
+BURST = 256  # leaves most of a ring to the peers, which retransmit to a slow guest
 ECHO_REQUEST, ECHO_REPLY = 8, 0
 IP_HEADER_BYTES = 20
 PING_SECONDS, PINGS_LOST_MAX = 2, 10

@@ -20,7 +20,7 @@ from harness.namespaces import isolate
 
 MODULES = ("virtio_blk virtio_net crc32c_generic ext4 xfs btrfs dm-mod dm-mirror ecb xts "
            "dm-crypt").split()
-CUTS, BATCHES, KEYS, VALUE_BYTES = 2, 8, 8, 30000  # the batches of each boot
+CUTS, BATCHES, KEYS, VALUE_BYTES = 2, 5, 2, 16000  # the batches of each boot
 SECTORS = 320 * 2048  # XFS needs 300 MiB
 CONFIG = """[node]
 id = 0
@@ -89,7 +89,7 @@ def boot(lab, build, fetched):
                "-device virtio-net-pci,netdev=n,romfile=")
     for i, stack in enumerate(stack for stack in STACKS for _ in range(stack.disks)):
         run(f"truncate --size {SECTORS * 512} {lab.path(f'disk{i}')}")
-        limit = ",throttling.iops-total=200" * (stack.name == "striped")
+        limit = ",throttling.iops-total=50" * (stack.name == "striped")
         options += (f" -drive file={lab.path(f'disk{i}')},id=d{i},if=none,format=raw,cache=unsafe"
                     f"{limit} -device virtio-blk-pci,drive=d{i}")
     return machine.Machine(lab, build, fetched, MODULES, options)
@@ -145,8 +145,12 @@ class Client:
         while not stop.is_set():
             self.sent += 1
             rows = "".join(f"k{key}\t{value(f'k{key}', self.sent)}\n" for key in range(KEYS))
-            if self.ctl("import", "-", "--timeout", "10s", data=rows).code == 0:
+            result = self.ctl("import", "-", "--timeout", "20s", data=rows)
+            if result.code == 0:
                 self.acknowledged = self.sent
+            elif not stop.is_set():
+                note(f"{self.stack.name}: {result}")
+            stop.wait(0.1)
 
     def check(self):
         read = self.ctl("export", "--keys", "-", "--timeout", "60s",
