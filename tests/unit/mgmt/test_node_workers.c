@@ -21,7 +21,7 @@
 #define LOG_BYTES   (8u << 20)
 #define PATIENCE_NS 20000000000ull
 #define EVERYBODY   -1 /* reads it in each round */
-#define PIECES_MAX  (16u * WORKERS_MAX)
+#define PARTS_MAX   (16u * WORKERS_MAX)
 
 /* Memory that one worker writes in each round, or that everybody reads. */
 struct piece {
@@ -32,7 +32,7 @@ struct piece {
 
 static uint16_t workers;
 static struct one_node one;
-static struct piece pieces[PIECES_MAX];
+static struct piece pieces[PARTS_MAX];
 static uint32_t piece_count;
 
 /* ---- a node ---------------------------------------------------------------------------------- */
@@ -60,7 +60,7 @@ static void await_rounds(const struct node *node)
 
 static void add(const char *name, int worker, const void *from, const void *to)
 {
-	assert_true(piece_count < PIECES_MAX);
+	assert_true(piece_count < PARTS_MAX);
 	pieces[piece_count++] = (struct piece) { name, (uintptr_t)from, (uintptr_t)to - 1, worker };
 }
 
