@@ -27,6 +27,7 @@ dataplane_core_sources = files(
   'space/quota.c',
   'tx/bundler.c', 'tx/held_reads.c', 'tx/long_value.c', 'tx/push.c', 'tx/routes.c', 'tx/seal.c',
   'tx/splice_stage.c', 'tx/tx.c',
+  'telemetry/activity.c',
   'telemetry/control.c', 'telemetry/sampler.c', 'telemetry/latency.c', 'telemetry/tap.c',
   'verify/judge.c', 'verify/pass.c', 'verify/serve.c', 'verify/verify.c',
   'worker.c', 'worker_publish.c', 'worker_recover.c', 'worker_start.c',

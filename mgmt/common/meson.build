@@ -13,3 +13,5 @@ mgmt_sources += files('backup_clock.c', 'deletion_event.c', 'feedback.c', 'pages
 mgmt_sources += files('edit_distance.c', 'log_fields.c', 'log_queue.c')
 mgmt_sources += files('gateway_table.c', 'host_routes.c', 'service_address.c', 'service_link.c')
 mgmt_sources += files('device_trial.c')
+mgmt_sources += files('activity_file.c', '../../dataplane/telemetry/activity.c',
+  '../../dataplane/telemetry/latency.c')

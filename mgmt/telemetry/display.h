@@ -33,7 +33,11 @@ json_t *display_address(uint32_t ip, uint16_t port);
 #define DISPLAY_REDACTED_BYTES 204u
 const char *display_redacted(const char *text, char out[DISPLAY_REDACTED_BYTES]);
 
-/* Returns true if events with this name have that form. */
+/* In these events, a key and a client's address follow DISPLAY_PRIVATE. */
+#define DISPLAY_SLOW_EVENT "slow_requests"
+#define DISPLAY_PRIVATE	   "; slowest: "
+
+/* Returns true if events with this name have the form of an "operator" event. */
 bool display_needs_redaction(const char *event);
 
 #endif

@@ -9,6 +9,7 @@ telemetry_sources += files(
   'history.c',
   'metrics.c',
   'node_report.c',
+  'sampled.c',
   'slow.c',
   'span.c',
   'spans.c',

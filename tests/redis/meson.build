@@ -29,6 +29,7 @@ if not meson.is_cross_build() and get_option('b_sanitize') == 'none'
     'threads': [300, false],
     'hostile': [300, false],
     'monitoring': [300, false],
+    'accounting': [600, false],
     'ipv6': [180, false],
     'operated': [300, false],
   }

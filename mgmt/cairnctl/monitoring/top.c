@@ -132,7 +132,7 @@ static void query_busiest(struct top *t)
 					      json_sprintf("%s: %s", ask_text(answer, "socket", ""),
 							   ask_trouble(answer)));
 		json_array_foreach(json_object_get(answer, "programs"), k, row)
-			merge(t->clients, "address", row);
+			merge(t->clients, json_object_get(row, "id") ? "id" : "address", row);
 		json_array_foreach(json_object_get(answer, "keys"), k, row)
 			merge(t->keys, "hash", row);
 	}
@@ -161,6 +161,11 @@ static json_t *count_cell(const json_t *object, const char *name)
 
 	return json_is_object(object) ? json_string(display_count(ask_number(object, name), text))
 				      : NULL;
+}
+
+static json_t *text_cell(const json_t *object, const char *name)
+{
+	return *ask_text(object, name, "") ? json_incref(json_object_get(object, name)) : NULL;
 }
 
 static json_t *duration_cell(uint64_t us)
@@ -255,7 +260,8 @@ static void print_clients(const struct top *t, size_t lines)
 {
 	/* Scripts depend on the column name in plain output. */
 	const char *client = t->call->format == CTL_TABLE ? "CLIENT" : "PROGRAM";
-	const char *const columns[] = { client, "REQUESTS/S", "BYTES/S", "OLDEST", NULL };
+	const char *const columns[] = { client, "REQUESTS/S", "BYTES/S", "OLDEST",
+					"USER", "DATABASE",   "NAME",	 NULL };
 	json_t *rows = json_array(), *p;
 	uint64_t oldest_us = 0;
 	size_t i;
@@ -269,27 +275,33 @@ static void print_clients(const struct top *t, size_t lines)
 			continue;
 		if (i >= lines)
 			json_array_remove(rows, lines - 1);
-		json_array_append_new(rows, json_pack("{s:s, s:o, s:o, s:o?}", client,
-						      ask_text(p, "address", "?"), "REQUESTS/S",
-						      count_cell(p, "requests_s"), "BYTES/S",
-						      count_cell(p, "bytes_s"), "OLDEST",
-						      time_cell(p, "oldest_us")));
+		json_array_append_new(rows, json_pack("{s:s, s:o, s:o, s:o?, s:o?, s:o?, s:o?}",
+						      client, ask_text(p, "address", "?"),
+						      "REQUESTS/S", count_cell(p, "requests_s"),
+						      "BYTES/S", count_cell(p, "bytes_s"), "OLDEST",
+						      time_cell(p, "oldest_us"), "USER",
+						      text_cell(p, "user"), "DATABASE",
+						      text_cell(p, "database"), "NAME",
+						      text_cell(p, "name")));
 	}
 	print_table(t, columns, rows);
 }
 
 static void print_keys(const struct top *t, size_t lines)
 {
-	static const char *const columns[] = { "KEY", "REQUESTS/S", "WRITES/S", NULL };
+	static const char *const columns[] = { "KEY",  "REQUESTS/S", "WRITES/S",
+					       "USER", "DATABASE",   NULL };
 	json_t *rows = json_array();
 
 	for (size_t i = 0; i < lines && i < json_array_size(t->keys); i++) {
 		const json_t *k = json_array_get(t->keys, i);
 
-		json_array_append_new(rows,
-				      json_pack("{s:s, s:o, s:o}", "KEY", ask_text(k, "key", "?"),
-						"REQUESTS/S", count_cell(k, "requests_s"),
-						"WRITES/S", count_cell(k, "writes_s")));
+		json_array_append_new(rows, json_pack("{s:s, s:o, s:o, s:o?, s:o?}", "KEY",
+						      ask_text(k, "key", "?"), "REQUESTS/S",
+						      count_cell(k, "requests_s"), "WRITES/S",
+						      count_cell(k, "writes_s"), "USER",
+						      text_cell(k, "user"), "DATABASE",
+						      text_cell(k, "database")));
 	}
 	print_table(t, columns, rows);
 }

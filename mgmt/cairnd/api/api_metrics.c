@@ -5,6 +5,7 @@
 #include "mgmt/cairnd/api/api_capacity.h"
 #include "mgmt/cairnd/api/api_hosted.h"
 #include "mgmt/cairnd/api/api_ports.h"
+#include "mgmt/cairnd/monitoring/applications.h"
 #include "mgmt/cairnd/monitoring/exposition.h"
 #include "mgmt/cairnd/node/monitor.h"
 #include "mgmt/cairnd/node/verification.h"
@@ -417,6 +418,7 @@ void api_metrics(const struct api_view *view, const struct latency_region *laten
 	emit_storage(&s);
 	emit_redis(&s);
 	api_hosted_metrics(view, &s.e);
+	applications_metrics(view->applications, &s.e);
 	emit_network(&s);
 	exposition_begin(&s.e, "cairn_counters_total");
 	api_each_counter(view, emit_raw_counter, &s);

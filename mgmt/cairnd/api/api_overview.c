@@ -3,6 +3,7 @@
 #include "mgmt/cairnd/api/api_priv.h"
 
 #include "mgmt/cairnd/cluster/events.h"
+#include "mgmt/cairnd/monitoring/applications.h"
 #include "mgmt/cairnd/node/monitor.h"
 #include "mgmt/common/backup_schedule.h"
 #include "mgmt/shared/shared_config.h"
@@ -144,11 +145,14 @@ static json_t *newest_events(const struct events *events, bool redacted)
 	json_decref(all);
 	json_array_foreach(list, i, event)
 	{
-		if (redacted &&
-		    display_needs_redaction(json_string_value(json_object_get(event, "event"))))
-			api_set(event, "text",
-				json_string(display_redacted(
-					json_string_value(json_object_get(event, "text")), text)));
+		const char *whole = json_string_value(json_object_get(event, "text"));
+		const char *private = strstr(whole, DISPLAY_PRIVATE);
+		const char *name = json_string_value(json_object_get(event, "event"));
+
+		if (redacted && private && strcmp(name, DISPLAY_SLOW_EVENT) == 0)
+			api_set(event, "text", json_stringn(whole, (size_t)(private - whole)));
+		if (redacted && display_needs_redaction(name))
+			api_set(event, "text", json_string(display_redacted(whole, text)));
 	}
 	return list;
 }
@@ -185,6 +189,8 @@ json_t *api_overview(const struct api_view *view, const struct events *events, u
 	api_set(object, "status", status);
 	api_set(object, "links", links_json(view, json_object_get(status, CTL_FIELD_MEMBERS)));
 	api_set(object, "pages", pages_json(view));
+	api_set(object, "users",
+		view->applications ? applications_json(view->applications) : json_array());
 	api_set(object, "samples", history_json(&view->monitor->history, after));
 	api_set(object, "events", newest_events(events, redacted));
 	return object;

@@ -189,7 +189,11 @@ void capture_poll(struct capture *c, int pid, uint64_t now_ns)
 		return;
 	drain_all(c, now_ns, POLL_BYTES);
 	attach(c, pid);
+	if (c->top.busiest)
+		applications_take_samples(c->applications, c->top.until_ns, sampled_add,
+					  &c->top.sampled);
 	if (c->top.busiest && now_ns >= c->top.until_ns) {
+		sampled_report(&c->top.sampled, 0, NULL);
 		free(c->top.busiest);
 		json_decref(c->top.response);
 		memset(&c->top, 0, sizeof(c->top));
@@ -244,10 +248,13 @@ json_t *capture_top(struct capture *c, uint64_t now_ns, struct problem *p)
 		return json_incref(c->top.response);
 	if (!c->top.busiest && !(c->top.busiest = busiest_new(&owner)))
 		return fail_memory(p);
+	applications_take_samples(c->applications, c->top.until_ns,
+				  c->top.since_ns ? sampled_add : NULL, &c->top.sampled);
 	json_decref(c->top.response);
 	c->top.response = make_response(
 		c, CTL_SCHEMA_TOP, c->top.since_ns ? seen : 0,
 		busiest_report(c->top.busiest, c->seen_ns, seen > 0 ? 1 / seen / seconds : 0));
+	sampled_report(&c->top.sampled, 1 / seconds, c->top.response);
 	c->top.since_ns = now_ns;
 	c->top.frames = c->frames;
 	adjust(c, now_ns);

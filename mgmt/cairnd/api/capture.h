@@ -6,9 +6,11 @@
 #ifndef CAIRN_MGMT_CAIRND_API_CAPTURE_H
 #define CAIRN_MGMT_CAIRND_API_CAPTURE_H
 
+#include "mgmt/cairnd/monitoring/applications.h"
 #include "mgmt/cairnd/monitoring/core_wait.h"
 #include "mgmt/common/config.h"
 #include "mgmt/telemetry/busiest.h"
+#include "mgmt/telemetry/sampled.h"
 #include "mgmt/telemetry/spans.h"
 
 #define CAPTURE_TOP_NS	     5000000000ull /* keep counting this long after the last request */
@@ -19,9 +21,10 @@ struct capture_frames {
 	uint64_t received, seen;
 };
 
-/* Zero-initialise, then set `config`. */
+/* Zero-initialise, then set `config` and `applications`. */
 struct capture {
 	const struct config *config;
+	struct applications *applications;
 	struct tap_region *tap; /* NULL until the running dataplane's tap is mapped */
 	size_t tap_bytes;
 	enum tap_want want; /* level last requested from the workers */
@@ -36,6 +39,7 @@ struct capture {
 	uint64_t due_ns;  /* time of the next poll, or 0 if none is needed */
 	struct {
 		struct busiest *busiest; /* NULL unless top is active */
+		struct sampled sampled;
 		uint64_t since_ns, until_ns;
 		struct capture_frames frames; /* at since_ns */
 		json_t *response;

@@ -74,6 +74,7 @@ void daemon_look(struct daemon *d, struct api_view *ret_view)
 		.port = &d->port,
 		.metrics = &d->metrics.problem,
 		.monitor = &d->monitor,
+		.applications = &d->applications,
 		.growth = d->growth,
 		.unix_s = daemon_unix_ns() / 1000000000u,
 		.follow = &d->follow,
@@ -112,6 +113,21 @@ static void note_outage(struct daemon *d, const struct api_view *view)
 
 	if (!view->foreign) /* a dataplane of another release may well be serving */
 		outage_update(&d->outage, &now, &d->service.events);
+}
+
+static void watch_applications(struct daemon *d, const struct api_view *view)
+{
+	struct applications *all = &d->applications;
+
+	applications_follow(all, &d->config, APPLICATIONS_DATAPLANE, d->supervisor.pid, NULL);
+	applications_follow(all, &d->config, APPLICATIONS_GATEWAY, d->redis.supervisor.pid, NULL);
+	for (uint32_t i = 0; i < HOSTED_MAX; i++) {
+		const struct supervisor *s = &d->hosted.host[i].supervisor;
+
+		applications_follow(all, &d->config, APPLICATIONS_HOSTED + i, s->pid, s->database);
+	}
+	applications_update(all, view->now_ns);
+	slow_requests_poll(&d->slow_requests, view, all, daemon_unix_ns(), &d->service.events);
 }
 
 /* An operator needs the backup's age most during an outage, when no node can list the backups. */
@@ -286,6 +302,7 @@ static void watch(struct daemon *d)
 		     view.region ? view.region->extra[0].stats.clock_correction_ms : 0,
 		     view.now_ns);
 	monitor_poll(&d->monitor, &view, daemon_unix_ns());
+	watch_applications(d, &view);
 	addresses_poll(&d->addresses, &view, &d->monitor, &d->service.events);
 	verification_add_events(&d->verification, &view, &d->service.events);
 	if (s->pid == d->seen_pid)
@@ -555,6 +572,7 @@ int daemon_run(struct daemon *d, const char *program)
 	link_log(c);
 	config_trial_recover(d);
 	d->capture.config = c;
+	d->capture.applications = &d->applications;
 	d->backup_s = last_backup_load(c);
 	service_init(&d->service, c);
 	outage_init(&d->outage, &d->service.events, event_file_open(&d->service.events, c));

@@ -20,6 +20,7 @@
 #include "mgmt/cairnd/node/monitor.h"
 #include "mgmt/cairnd/node/outage.h"
 #include "mgmt/cairnd/node/resources.h"
+#include "mgmt/cairnd/node/slow_requests.h"
 #include "mgmt/cairnd/node/verification.h"
 #include "mgmt/cairnd/supervision/backups.h"
 #include "mgmt/cairnd/supervision/notify.h"
@@ -58,6 +59,8 @@ struct daemon {
 		uint64_t until_ns;
 	} scraped[2]; /* what the port answered last: in the older format, and as OpenMetrics */
 	struct monitor monitor;
+	struct applications applications;
+	struct slow_requests slow_requests;
 	struct capture capture;
 	struct verification verification;
 	struct log_sync log_sync; /* of who changes what */

@@ -11,6 +11,7 @@
 #include "mgmt/common/ctl_proto.h"
 
 struct addresses;
+struct applications;
 struct backups;
 struct config_follow;
 struct hosted;
@@ -40,6 +41,7 @@ struct api_view {
 	const struct problem *port;    /* the port is missing */
 	const struct problem *metrics; /* why the metrics port is closed */
 	const struct monitor *monitor;
+	const struct applications *applications;
 	const struct growth *growth;	      /* indexed by enum resource */
 	uint32_t former_ip;		      /* this node's address according to its log, or 0 */
 	struct control_event outdated_client; /* the last such note, or zeros */

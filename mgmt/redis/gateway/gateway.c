@@ -118,6 +118,7 @@ void gateway_run(struct gateway *g)
 		queue_run(&g->queues);
 	} while (!list_is_empty(&g->ready));
 	throttle_run(&g->throttle, &g->alarms);
+	meter_end_turn(g);
 }
 
 uint64_t gateway_due_ns(const struct gateway *g)

@@ -31,7 +31,7 @@
 struct gateway_table;
 
 struct gateway_calls {
-	uint64_t done, failed, refused;
+	uint64_t done, failed, refused, lasted_ns;
 };
 
 struct gateway {
@@ -52,6 +52,7 @@ struct gateway {
 	struct bookmarks bookmarks;	 /* the group uses those of its first member */
 	struct library library;
 	struct throttle throttle;
+	struct meter meter;
 	struct flush_gate flush_gate;
 	struct list flushes; /* waiting FLUSHDB and FLUSHALL commands (flush.h) */
 	bool is_flushing;

@@ -21,6 +21,7 @@ struct request *request_new(struct connection *c, const struct query *q, const u
 		.gateway = c->gateway,
 		.connection = c,
 		.reply.out.account = &c->account,
+		.began_ns = c->received_ns,
 		.query_bytes = q->bytes,
 		.bytes = head + q->bytes,
 		.argc = q->count,

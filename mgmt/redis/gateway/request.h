@@ -33,6 +33,7 @@ struct request {
 	uint8_t db, target_db;
 	uint32_t key_count;	   /* 0 if the arity is wrong */
 	size_t query_bytes, bytes; /* size on the wire, and size of this allocation */
+	uint64_t began_ns;	   /* see meter.h */
 	uint32_t keys_found;	   /* keys that existed after the last run */
 	uint32_t argc;
 	struct text argv[];

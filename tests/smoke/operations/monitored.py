@@ -116,7 +116,7 @@ def scraped(lab):
                 query = query.replace(name, value)
             path = "query?query=" + "".join(f"%{byte:02x}" for byte in query.encode())
             idle = any(word in query
-                       for word in ("warning", "slow", "backup", "certificate", "hosted"))
+                       for word in ("warning", "slow", "backup", "certificate", "hosted", "_user_"))
             until(lambda p=path, i=idle: (data := lab.ask(p)) and (i or data["result"]), PATIENCE,
                   f"the dashboard has values for {query}")
 

@@ -168,7 +168,6 @@ static void cpu(const struct connection *c, struct buffer *out)
 	seconds(out, "user", usage.ru_utime);
 }
 
-/* Tools require the timing fields, but the gateway does not measure them. See cairnctl latency. */
 static void commandstats(const struct connection *c, struct buffer *out)
 {
 	struct gateway *g = c->gateway;
@@ -177,14 +176,18 @@ static void commandstats(const struct connection *c, struct buffer *out)
 	for (size_t i = 0; (command = command_at(i)); i++) {
 		struct gateway_calls n = { TOTAL(g, count.command[i].done),
 					   TOTAL(g, count.command[i].failed),
-					   TOTAL(g, count.command[i].refused) };
+					   TOTAL(g, count.command[i].refused),
+					   TOTAL(g, count.command[i].lasted_ns) };
 
 		if (n.done + n.refused > 0)
 			buffer_printf(out,
-				      "cmdstat_%s:calls=%" PRIu64
-				      ",usec=0,usec_per_call=0.00,"
+				      "cmdstat_%s:calls=%" PRIu64 ",usec=%" PRIu64
+				      ",usec_per_call=%.2f,"
 				      "rejected_calls=%" PRIu64 ",failed_calls=%" PRIu64 "\r\n",
-				      command->name, n.done, n.refused, n.failed);
+				      command->name, n.done, n.lasted_ns / NSEC_PER_USEC,
+				      (double)n.lasted_ns / NSEC_PER_USEC /
+					      (double)(n.done + n.refused),
+				      n.refused, n.failed);
 	}
 }
 

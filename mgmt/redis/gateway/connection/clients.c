@@ -123,7 +123,8 @@ static void describe(const struct connection *c, struct buffer *out)
 	buffer_printf(out, " redir=-1 resp=%d", c->resp3 ? 3 : 2);
 	add_field(out, "lib-name", buffer_text(&c->label[CONNECTION_LIBRARY]));
 	add_field(out, "lib-ver", buffer_text(&c->label[CONNECTION_VERSION]));
-	buffer_printf(out, "\n");
+	buffer_printf(out, " tot-net-in=%" PRIu64 " tot-net-out=%" PRIu64 " tot-cmds=%" PRIu64 "\n",
+		      c->received_bytes, c->meter.bytes_out, c->meter.commands);
 }
 
 void clients_info(struct request *r)
