@@ -114,6 +114,21 @@ void field_index_remove(struct field_index *x, struct text hash, struct text nam
 	}
 }
 
+/* The bytes at `from` may be the middle of a field, and only look like one. */
+bool field_index_move(struct field_index *x, struct text hash, size_t from, size_t to)
+{
+	struct text rest = text_from(hash, from), name, value;
+
+	if (!field_take(&rest, &name, &value) || rest.bytes != 0)
+		return false;
+	uint32_t *slot = &x->slot[slot_of(x, hash, name, &value)];
+
+	if (*slot != from + 1)
+		return false;
+	*slot = (uint32_t)to + 1;
+	return true;
+}
+
 /* The inner loop has a fixed length and no branch, so that the compiler vectorizes it. */
 void field_index_shift(struct field_index *x, size_t at, ptrdiff_t distance)
 {

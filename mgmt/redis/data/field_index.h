@@ -41,4 +41,7 @@ void field_index_remove(struct field_index *x, struct text hash, struct text nam
 /* Call this when the fields after the offset `at` have moved. */
 void field_index_shift(struct field_index *x, size_t at, ptrdiff_t distance);
 
+/* If the hash's last field starts at `from`, returns true. The caller then copies it to `to`. */
+bool field_index_move(struct field_index *x, struct text hash, size_t from, size_t to);
+
 #endif

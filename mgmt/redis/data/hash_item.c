@@ -2,9 +2,12 @@
 #include "mgmt/redis/data/hash_item.h"
 
 #include "mgmt/redis/data/field_index.h"
+#include "replication/core/splitmix.h"
 
 #define SCANS_MAX	  8u   /* an index costs about as much as this many scans */
 #define INDEXED_BYTES_MIN 512u /* a shorter hash is scanned as fast as an index is searched */
+#define ORDERED_FIELDS_MAX 512u /* Redis keeps the order of fields only in small hashes */
+#define PROBES_MAX	   64u
 #define LENGTH_BYTES	  sizeof(uint32_t)
 
 /* Estimated speeds, for item.work. */
@@ -35,6 +38,22 @@ uint32_t hash_item_count(struct item *i)
 	const struct field_index *x = index_of(i);
 
 	return x ? x->count : field_count(item_value(i));
+}
+
+struct text hash_item_pick(struct item *i, uint64_t seed)
+{
+	const struct field_index *x = index_of(i);
+	struct text rest = item_value(i), name, value;
+
+	for (uint32_t n = 0; x && n < PROBES_MAX; n++) {
+		uint32_t slot = x->slot[splitmix_next(&seed) % x->slot_count];
+
+		if (slot != 0)
+			return text_from(rest, slot - 1);
+	}
+	for (uint64_t n = splitmix_next(&seed) % field_count(rest); n > 0; n--)
+		field_take(&rest, &name, &value);
+	return rest;
 }
 
 /* Like item_splice(), but the item keeps its index and its number of scans. */
@@ -88,6 +107,21 @@ bool hash_item_put(struct item *i, uint64_t seed, struct text name, struct text 
 	return true;
 }
 
+/* Moves the last field into a gap of its size, which leaves all other fields in place. */
+static bool fill_gap(struct item *i, size_t at, size_t bytes)
+{
+	const size_t last = i->value.bytes - bytes;
+
+	if (!i->own_fields || i->own_fields->count < ORDERED_FIELDS_MAX || last < at + bytes ||
+	    !field_index_move(i->own_fields, i->value, last, at))
+		return false;
+	uint8_t *gap = splice(i, at, bytes, bytes);
+
+	memcpy(gap, i->value.data + last, bytes);
+	splice(i, last, bytes, 0);
+	return true;
+}
+
 bool hash_item_remove(struct item *i, uint64_t seed, struct text name)
 {
 	struct text old;
@@ -95,10 +129,13 @@ bool hash_item_remove(struct item *i, uint64_t seed, struct text name)
 	if (!hash_item_find(i, seed, name, &old))
 		return false;
 	const size_t name_bytes = LENGTH_BYTES + name.bytes;
+	const size_t at = offset_of(i, old) - name_bytes,
+		     bytes = name_bytes + LENGTH_BYTES + old.bytes;
 
 	if (i->own_fields)
 		field_index_remove(i->own_fields, i->value, name);
-	splice(i, offset_of(i, old) - name_bytes, name_bytes + LENGTH_BYTES + old.bytes, 0);
+	if (!fill_gap(i, at, bytes))
+		splice(i, at, bytes, 0);
 	if (i->value.bytes == 0)
 		item_delete(i);
 	return true;

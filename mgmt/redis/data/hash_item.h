@@ -19,4 +19,7 @@ bool hash_item_put(struct item *i, uint64_t seed, struct text name, struct text 
 /* Returns true if the field existed. Removing the last field deletes the item. */
 bool hash_item_remove(struct item *i, uint64_t seed, struct text name);
 
+/* Returns the rest of a hash that is not empty, starting at a random field. */
+struct text hash_item_pick(struct item *i, uint64_t seed);
+
 #endif

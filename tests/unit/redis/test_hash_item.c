@@ -136,10 +136,49 @@ static void a_batch_does_not_scan_the_hash_for_each_field(void **state)
 	assert_in_range(work_to_fill_and_read(8000), 1, 10 * work_to_fill_and_read(800));
 }
 
+/* The longer values look like one of the other fields. */
+static struct text value_of(uint32_t name, bool is_uniform)
+{
+	static const uint8_t nested[] =
+		"\4\0\0\0"
+		"1007\0\0\0\0";
+
+	return (struct text) { nested, is_uniform || name % 3 != 0 ? 0 : sizeof(nested) - 1 };
+}
+
+static size_t work_to_empty(uint32_t fields, bool is_uniform)
+{
+	struct text name, value;
+
+	begin_absent();
+	for (uint32_t i = 1000; i < 1000 + fields; i++)
+		hash_item_put(&item, 7, name_of(i), value_of(i, is_uniform));
+	for (uint32_t i = 1000; i < 1000 + fields; i++) {
+		struct text picked = hash_item_pick(&item, i);
+
+		assert_true(field_take(&picked, &name, &value));
+		assert_true(hash_item_find(&item, 7, name, &value));
+		assert_true(hash_item_find(&item, 7, name_of(i), &value));
+		assert_true(text_equal(value, value_of(i, is_uniform)));
+		assert_true(hash_item_remove(&item, 7, name_of(i)));
+		assert_int_equal(field_count(item_value(&item)), 1000 + fields - i - 1);
+	}
+	item_free(&item);
+	return item.work;
+}
+
+static void a_removal_from_a_large_hash_moves_one_field(void **state)
+{
+	(void)state;
+	assert_in_range(work_to_empty(4000, true), 1, 2 * work_to_empty(800, true));
+	work_to_empty(2000, false);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(changes_match_the_model_across_savepoints),
+		cmocka_unit_test(a_removal_from_a_large_hash_moves_one_field),
 		cmocka_unit_test(a_batch_does_not_scan_the_hash_for_each_field),
 	};
 
