@@ -8,7 +8,7 @@
 
 #include "storage/store.h"
 
-#define STORE_EXTENTS 7u
+#define STORE_EXTENTS 8u
 
 /* An array that fills from its start. Offsets count from the start of the store's memory. */
 struct store_extent {
