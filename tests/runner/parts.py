@@ -10,6 +10,9 @@ CONTAINER_IMAGE = f".build/container/cairn-{'amd64' if X86 else 'arm64'}.tar"
 # Tests that use DPDK are absent because the sanitizer cannot see how its rings synchronise.
 THREADED_TESTS = {"blockdev_file", "client", "client_names", "control", "liveness", "local_store"}
 BRIEF_PARTS = "short", "extended"
+PROSE = "docs/", "README.md"
+BEYOND_THE_LIBRARIES = (*PROSE, "perf/", "mgmt/image/", "mgmt/packaging/", "mgmt/container/",
+                        "tests/guests/", "tests/image/", "tests/provision/", "tests/smoke/")
 # These take more than about four seconds of one core. They run in the part "extended", as do the
 # model checkers and the simulator.
 SLOW_TESTS = set("""
@@ -31,6 +34,7 @@ class Part:
     build: str = "release"  # the build that contains its Meson tests; empty if it has none
     before: object = None  # further steps: functions of a Runner
     after: object = None
+    ignores: tuple[str, ...] = ()  # prefixes of the files that cannot change its result
 
 
 def part_of(name, suites):
@@ -180,15 +184,17 @@ PARTS = {
                              build="", after=short_sanitizers),
     "unit": Part("slow and privileged unit tests, instruction counts", "cost", root=True,
                  after=cost),
-    "sim": Part("thousands of simulator seeds"),
-    "sim-profiles": Part("specialised simulator profiles, random runs of the Raft core"),
-    "model": Part("the model checkers"),
-    "mutants": Part("every injected bug is detected", build="mutants"),
+    "sim": Part("thousands of simulator seeds", ignores=BEYOND_THE_LIBRARIES),
+    "sim-profiles": Part("specialised simulator profiles, random runs of the Raft core",
+                         ignores=BEYOND_THE_LIBRARIES),
+    "model": Part("the model checkers", ignores=BEYOND_THE_LIBRARIES),
+    "mutants": Part("every injected bug is detected", build="mutants", ignores=PROSE),
     "sanitizers": Part("all unit tests and the simulator under ASan and UBSan", "clang",
                        root=True, build="", after=long_sanitizers),
     "threads": Part("multi-threaded unit tests under ThreadSanitizer", "clang",
-                    build="", after=threads),
-    "coverage": Part("line and branch coverage of replication/", build="", after=coverage),
+                    build="", after=threads, ignores=BEYOND_THE_LIBRARIES),
+    "coverage": Part("line and branch coverage of replication/", build="", after=coverage,
+                     ignores=PROSE),
     "cluster": Part("membership, networking and fault injection", "lab network", root=True),
     "storage": Part("crashes, corruption, compaction and recovery", "lab network", root=True),
     "clients": Part("libcairn and its bindings, import, backup and TTLs",
@@ -226,7 +232,7 @@ if X86:
     PARTS["drivers-arm64"] = Part("two of those cases on arm64", "lab drivers cross", root=True,
                                   build="", after=drivers_arm64)
     PARTS["volumes"] = Part("the log on file systems and mapped devices", "lab drivers volumes",
-                            root=True, build="", after=volumes)
+                            root=True, build="", after=volumes, ignores=PROSE)
     PARTS["first-day"] = Part("installation, kernel bypass and a report on three appliances",
                               "lab network package guest image browser", root=True, build="",
                               after=first_day)

@@ -180,9 +180,9 @@ class Runner:
 
     def run_parts(self, names, progress, resume):
         for name in names:
-            if resume and name in progress.passed:
-                report(f"Part {name} has already passed on these sources.")
-                self.passed += progress.passed[name]
+            if resume and (tests := progress.passed(name)) is not None:
+                report(f"Part {name} {progress.describe(name)}.")
+                self.passed += tests
                 continue
             progress.discard(name)
             self.sweep()
@@ -191,8 +191,6 @@ class Runner:
             if len(self.failures) == failures:
                 progress.record(name, self.passed - passed)
             report(f"Part {name} took {time.monotonic() - started:.0f} s.")
-        if resume and not self.failures:
-            progress.discard(*names)  # the run is complete, so the next one starts afresh
 
     def summarize(self):
         for seconds, name in sorted(self.durations, reverse=True)[:10]:
@@ -211,7 +209,9 @@ def parse_arguments():
     group.add_argument("--part", action="append", choices=PARTS, metavar="NAME",
                        help="run this part (may be repeated)")
     group.add_argument("--all", action="store_true",
-                       help="run every part that has not yet passed on these sources")
+                       help="run every part that has not yet passed on its current inputs")
+    group.add_argument("--status", action="store_true",
+                       help="show on which commit each part has passed; fail unless all have")
     group.add_argument("--list", action="store_true", help="list the parts")
     return parser.parse_args()
 
@@ -227,6 +227,13 @@ def prepare(names):
         sys.exit(1)
 
 
+def print_status(progress):
+    """Returns whether every part has passed on its current inputs."""
+    for name in PARTS:
+        print(f"{name:16} {progress.describe(name)}")
+    return all(progress.passed(name) is not None for name in PARTS)
+
+
 def interrupt(number, _frame):
     for other in STOP_SIGNALS:
         signal.signal(other, signal.SIG_IGN)
@@ -240,6 +247,8 @@ def main():
         for name, part in PARTS.items():
             print(f"{name:16} {part.summary}{' (needs root)' if part.root else ''}")
         return 0
+    if args.status:
+        return 0 if print_status(Progress(ROOT)) else 1
     names = list(PARTS) if args.all else args.part or ["short"]
     os.chdir(ROOT)
     os.makedirs(LOG_DIR, exist_ok=True)
@@ -260,6 +269,8 @@ def main():
                 runner.run_parts(names, Progress(ROOT), resume=args.all)
         finally:
             runner.sweep()
+    if args.all:
+        print_status(Progress(ROOT))
     runner.summarize()
     return 1 if runner.failures else 0
 

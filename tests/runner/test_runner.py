@@ -69,17 +69,18 @@ class Execution(unittest.TestCase):
     def run_all(self, failing=None, interrupted=None):
         """Returns the names of the parts that were started."""
         runner, started = run.Runner(self.root), ""
+        letters = dict(zip(("short", "model", "lint", "mutants"), "abcd"))
 
         def run_part(name):
             nonlocal started
-            started += name
+            started += (name := letters[name])
             if name == interrupted:
                 raise KeyboardInterrupt
             runner.count(name, name != failing)
 
         runner.run_part = run_part
         try:
-            runner.run_parts("abcd", Progress(self.root), resume=True)
+            runner.run_parts(letters, Progress(self.root), resume=True)
         except KeyboardInterrupt:
             pass
         return started
@@ -87,13 +88,20 @@ class Execution(unittest.TestCase):
     def test_resumption_skips_only_passed_parts(self):
         self.assertEqual(self.run_all(failing="a", interrupted="c"), "abc")
         self.assertEqual(self.run_all(), "acd")
-        self.assertEqual(self.run_all(), "abcd")
+        self.assertEqual(self.run_all(), "")
 
     def test_changed_sources_start_afresh(self):
         Path("source.c").write_text("old")
         self.run_all(interrupted="c")
         Path("source.c").write_text("new")
         self.assertEqual(self.run_all(), "abcd")
+
+    def test_a_change_invalidates_only_the_parts_that_use_the_file(self):
+        self.run_all()
+        Path("README.md").write_text("new")
+        self.assertEqual(Progress(self.root).describe("model"), "passed on unknown")
+        self.assertIn("its inputs have changed", Progress(self.root).describe("lint"))
+        self.assertEqual(self.run_all(), "ac")
 
     def test_skipped_and_missing_tests_fail(self):
         Path("meson.build").write_text("""project('p')
