@@ -21,8 +21,9 @@ from markdown_it import MarkdownIt
 LUNR = Path("/usr/share/javascript/lunr/lunr.min.js")
 LINK = re.compile(r"\[([^]]*)\]\(([^)\s]+)\)")
 HEADING = re.compile(r"<h([1-6])>(.*?)</h\1>", re.S)
-# A table row that starts with an error ID or with code, such as a setting or a metric.
-NAMED_ROW = re.compile(r"<tr>(\s*<td[^>]*>(CAIRN-\d+|<code>[^<]*</code>)</td>.*?)</tr>", re.S)
+# A table row that starts with an error ID, a state or code, such as a setting or a metric.
+NAMED_ROW = re.compile(
+    r"<tr>(\s*<td[^>]*>(CAIRN-\d+|[A-Z_]{3,}|<code>[^<]*</code>)</td>.*?)</tr>", re.S)
 TABLE_NAME = re.compile(r"\[+(\w+)\]+")  # the heading of a table in the configuration reference
 PROSE_CHARS = 80  # in a table's longest cell
 
@@ -104,6 +105,7 @@ def render(markdown: str) -> str:
     content: str = MarkdownIt("commonmark").enable("table").render(markdown)
     content = re.sub(r'(href="[^":]*)README\.md\b', r"\1index.md", content)
     content = re.sub(r'(href="[^":]*)\.md\b', r"\1.html", content)
+    content = re.sub(r"<p>(<img [^>]*>)</p>", r'<p class="figure" tabindex="0">\1</p>', content)
     return re.sub(r"<table>.*?</table>", wrap_table, content, flags=re.S)
 
 

@@ -23,8 +23,13 @@ SEARCHES = {
     "[redis] address": "reference/configuration.html#redis.address",
     "replace a disk": "guides/replace-disk.html",
     "troublesh": "guides/troubleshooting.html",
+    "GET": "reference/redis-commands.html",
+    "NO_QUORUM": "reference/status.html#--no_quorum",
+    "DEGRADED": "reference/status.html#--degraded",
+    "DEAD": "reference/status.html#node-states--dead",
 }
-PAGES = ("index", "start/getting-started", "guides/monitoring", "reference/error-codes",
+PAGES = ("index", "start/choosing-a-redis-service", "start/getting-started",
+         "guides/monitoring", "reference/error-codes",
          "reference/configuration", "reference/benchmarks", "design/architecture",
          "design/diagrams")
 PHONE, DESKTOP = 375, 1280
@@ -52,8 +57,40 @@ def check_layout(browser, site, pictures):
                    f"{page} fits into {width} pixels")
             expect(browser.value("[...document.images].every(image => image.naturalWidth > 0)"),
                    f"the images of {page} load")
+            expect(browser.value("[...document.images].every(i => !i.src.endsWith('.svg') || "
+                                 "i.width > 0.8 * i.naturalWidth)"),
+                   f"the diagrams of {page} are legible at {width} pixels")
             if pictures:
                 browser.picture(f"{pictures}/{Path(page).name}-{width}.png")
+
+
+def check_wide_table(browser, site):
+    browser.window(PHONE)
+    open_page(browser, f"{site}/reference/benchmarks.html")
+    moved, width = browser.value("""(() => {
+        const box = [...document.querySelectorAll(".table:not(.prose)")].find(
+            t => t.scrollWidth > t.clientWidth + 100);
+        box.scrollLeft = 100;
+        const cell = box.querySelector("td").getBoundingClientRect();
+        return [box.getBoundingClientRect().left - cell.left, cell.width];
+    })()""")
+    expect(moved < 2 and width > 120, f"a table's first column stays readable: {moved}, {width}")
+
+
+def check_navigation(browser, site):
+    open_page(browser, f"{site}/index.html")
+    browser.value("""input.value = "CAIRN-0104";
+                     input.dispatchEvent(new KeyboardEvent("keydown", {key: "Enter"}))""")
+    until(lambda: browser.text("tr:target").strip().startswith("CAIRN-0104"), 60,
+          "Enter waits for the index, and opens the first result")
+    browser.value("history.back()")
+    until(lambda: browser.value("location.href.endsWith('index.html') && input.value + "
+                                "results.hidden") == "CAIRN-0104false", 60,
+          "going back shows the results again")
+    browser.value("input.focus(); input.select()")
+    browser.call("Input.insertText", text="CAIRN-9999")
+    until(lambda: browser.text("#results").startswith("No page matches"), 60,
+          "an unknown ID has no match")
 
 
 def test(_build, args):
@@ -65,10 +102,8 @@ def test(_build, args):
         check_layout(browser, site, args and args[0])
         found = {text: search(browser, text).removeprefix(f"{site}/") for text in SEARCHES}
         expect(found == SEARCHES, json.dumps(found, indent=1))
-        search(browser, "CAIRN-0104")
-        browser.press("Enter")
-        until(lambda: browser.text("tr:target").strip().startswith("CAIRN-0104"), 60,
-              "Enter opens the first result")
+        check_wide_table(browser, site)
+        check_navigation(browser, site)
         expect(not browser.errors, browser.errors)
         expect(all(url.startswith((site, "data:")) for url in browser.fetched), browser.fetched)
 

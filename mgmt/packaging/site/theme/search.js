@@ -19,6 +19,7 @@ async function buildIndex() {
     await Promise.all([load("lunr.js"), load("search-entries.js")]);
     lunr.tokenizer.separator = /[^\w]+/;
     return lunr(function () {
+        this.pipeline.remove(lunr.stopWordFilter); // it would remove GET, among others
         this.field("page", {boost: 3});
         this.field("heading", {boost: 4});
         this.field("name", {boost: 4});
@@ -32,18 +33,24 @@ async function buildIndex() {
 // An error ID or a setting matches with or without its prefix, as in "0104" or "lease_us".
 function findNamed(text) {
     const wanted = text.toLowerCase().replace(/^\[(\w+)\]\s*/, "$1.");
-    const isDefinition = entry => entry.url.endsWith("#" + entry.name);
-    const matches = ({name}) => [name, name.replace(/^\w+[.-]/, "")].some(
-        form => form.toLowerCase() === wanted);
+    const isDefinition = ({url, name}) =>
+        url.endsWith("#" + name) || url.startsWith("reference/status.");
     const isIdentifier = /[\d_.]/.test(wanted);
+    const matches = ({name}) => isIdentifier
+        ? [name, name.replace(/^\w+[.-]/, "")].some(form => form.toLowerCase() === wanted)
+        : name === text.toUpperCase() && name !== "";
+    const listsCommand = entry => entry.url.startsWith("reference/redis-commands.") &&
+        /^[A-Z_]{3,}$/.test(text) && entry.text.split(/\W+/).includes(text);
 
-    return isIdentifier ? searchEntries.filter(matches).sort(
-        (a, b) => isDefinition(b) - isDefinition(a)) : [];
+    const named = searchEntries.filter(matches);
+
+    return [...named.filter(isDefinition), ...searchEntries.filter(listsCommand), ...named];
 }
 
 // Prefers entries with all words. The last word may be incomplete.
 function findWords(index, text) {
-    const words = lunr.tokenizer(text).filter(lunr.stopWordFilter).map(String);
+    const all = lunr.tokenizer(text), significant = all.filter(lunr.stopWordFilter);
+    const words = (significant.length ? significant : all).map(String);
     const search = (presence, isLastOpen) => index.query(query => words.forEach((word, i) => {
         const isOpen = isLastOpen && i === words.length - 1;
         query.term(word, {presence, usePipeline: !isOpen,
@@ -72,7 +79,8 @@ function describe(entry, text) {
 
 async function showResults() {
     const index = await (loading ??= buildIndex()), text = input.value.trim();
-    const found = [...new Set([...findNamed(text), ...findWords(index, text)])];
+    const named = findNamed(text), isUnknownId = /^cairn-\d{4,}$/i.test(text) && !named.length;
+    const found = isUnknownId ? [] : [...new Set([...named, ...findWords(index, text)])];
 
     results.replaceChildren(...found.slice(0, RESULTS_MAX).map(entry => describe(entry, text)));
     if (found.length === 0)
@@ -84,12 +92,24 @@ async function showResults() {
 
 input.addEventListener("focus", () => loading ??= buildIndex());
 input.addEventListener("input", showResults);
-input.addEventListener("keydown", event => {
-    if (event.key === "Enter" && !results.hidden)
-        results.querySelector("a")?.click();
+input.addEventListener("keydown", async event => {
+    if (event.key !== "Enter")
+        return;
+    await showResults();
+    results.querySelector("a")?.click();
 });
 // A link to a section of this page does not load the page again.
 document.addEventListener("click", event => {
-    if (event.target.closest("a"))
-        results.hidden = true;
+    if (!event.target.closest("a"))
+        return;
+    history.replaceState({query: results.hidden ? "" : input.value}, "");
+    results.hidden = true;
 });
+for (const name of ["pageshow", "popstate"]) {
+    addEventListener(name, () => {
+        input.value = history.state?.query ?? "";
+        results.hidden = true;
+        if (input.value)
+            showResults();
+    });
+}
