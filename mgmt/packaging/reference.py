@@ -41,6 +41,7 @@ the file instead, `systemctl reload cairn` applies changes to `[metrics]`, `[red
 `[node]` directories require a restart of `cairnd`. Other changes take effect when the dataplane
 restarts (`cairnctl node restart`).
 
+A file may have 1 MiB, a string 511 bytes and an array 64 items.
 The syntax is a subset of TOML: tables, `[[peer]]` blocks, single-line strings, integers, booleans
 and flat arrays. Dotted or quoted names, inline tables, floating-point numbers and dates are not
 supported. A size is a byte count or a string such as `"64MiB"`, with the units of the

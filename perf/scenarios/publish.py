@@ -126,9 +126,12 @@ def columns(table: Table, figures: Sequence[str]) -> str:
     return f"{grid([row.fault, *(s.name for s in row.series)], lines)}\n{caption(table)}\n"
 
 
-def bars(row: Measured) -> list[charts.Bar]:
-    return [charts.Bar(label, series.median(row.figure), fill)
-            for name, (label, fill) in BARS.items() for series in row.series if series.name == name]
+def bars(row: Measured, baselines: dict[str, str]) -> list[charts.Bar]:
+    """`baselines` names the side with which the row's table compares each other side."""
+    sides = {series.name: series.values(row.figure) for series in row.series}
+    return [charts.Bar(label, statistics.median(sides[name]), fill,
+                       statistics.median(ratios(sides[name], sides[baselines[name]])))
+            for name, (label, fill) in BARS.items() if name in sides]
 
 
 def median_latencies(row: Measured) -> dict[str, list[float]]:
@@ -137,12 +140,9 @@ def median_latencies(row: Measured) -> dict[str, list[float]]:
 
 def read_headline(row: Measured, ours: Series) -> str:
     times = median_latencies(row)
-    unix, tcp, stock = (statistics.median(ratios(times[name], times[ours.name]))
-                        for name in ("Redis, UNIX, polling", "Redis, TCP, polling", "Redis"))
+    unix = statistics.median(ratios(times["Redis, UNIX, polling"], times[ours.name]))
     return (f"- **A kernel-bypass read takes {number(ours.median('p50_us'))} µs** over shared "
-            f"memory, with both ends polling. A Redis that also polls takes {unix:.1f} times as "
-            f"long\n  over a UNIX socket, and {tcp:.1f} times over TCP. Stock Redis sleeps "
-            f"between requests, and takes {stock:.1f} times as long over TCP.")
+            f"memory. A Redis that polls a UNIX socket takes {unix:.1f} times as long.")
 
 
 def lone_table(table: Table) -> str:
@@ -159,12 +159,8 @@ def lone_table(table: Table) -> str:
 
 
 def write_headline(row: Measured, ours: Series) -> str:
-    peer = row.best_peer()
-    rewrote = sum(count > 0 for count in peer.values("rewrites"))
-    return (f"- **Three nodes sustain {figure(row, ours)} durable writes per second** over kernel "
-            f"UDP, against {figure(row, peer)} with three Redis servers over TCP.\n  Both have "
-            "equal log space. Cairn compacted throughout, and Redis rewrote its log in "
-            f"{rewrote} of {len(peer.samples)} rounds.")
+    return (f"- **Three nodes sustain {figure(row, ours)} durable writes per second**, against "
+            f"{figure(row, row.best_peer())} with three Redis servers.")
 
 
 def against_redis(row: Measured) -> list[float]:
@@ -201,10 +197,8 @@ def gateway_headline(rows: list[Measured], modes: Table) -> str:
     confirmed = extent([against_redis(row) for row in modes.rows])
     if not leased:
         return ""
-    return (f"- **An unmodified Redis client gets {leased} times the throughput** of Redis or "
-            "Valkey for GETs and durable SETs, over TCP to Cairn's gateway.\n"
-            + (f"  That is with read leases, as on physical servers. With the confirmed reads of "
-               f"virtual machines, it gets {confirmed} times.\n" if confirmed else ""))
+    return (f"- **A Redis client gets {leased} times the throughput** of Redis or Valkey"
+            + (f", or {confirmed} times with confirmed reads.\n" if confirmed else ".\n"))
 
 
 def lone_confirmed(row: Measured, ours: Series) -> str:
@@ -246,7 +240,10 @@ def render(tables: dict[str, Table]) -> tuple[dict[str, str], dict[str, str]]:
                         latency.targets(list(parts.values())))}
     pictures = {
         "lone": charts.bar_chart("Median latency of one read (less is better)",
-                                 bars(parts["lone"].rows[0]), " µs",
+                                 bars(parts["lone"].rows[0],
+                                      {name: peer for _, peer, paths in LONE_PATHS
+                                       for name in paths}),
+                                 " µs", "relative to Redis over TCP, waiting alike",
                                  [NO_NIC, caption(parts["lone"])]),
         "curve": charts.latency_chart(
             "Latency of durable writes at equal offered load (less is better)",
@@ -254,7 +251,8 @@ def render(tables: dict[str, Table]) -> tuple[dict[str, str], dict[str, str]]:
             {"write_p50_us": "Median (ms)", "write_p99_us": "99th percentile (ms)"},
             [caption(parts["curve"])]),
         "per-core": charts.bar_chart("Reads per second from one core, one request per packet",
-                                     bars(core.rows[0]), "", [NO_NIC, caption(core)])}
+                                     bars(core.rows[0], dict.fromkeys(BARS, "Redis")), "",
+                                     "relative to Redis", [NO_NIC, caption(core)])}
     return blocks, pictures
 
 

@@ -359,7 +359,7 @@ class Publishing(unittest.TestCase):
         table = lone_table()
         row = table.rows[0]
         self.assertRegex(publish.read_headline(row, row.series[0]),
-                         r"(?s)4.00 µs.* 2.0 times .*UNIX.* 4.0 times over TCP.* 10.0 times")
+                         r"4.00 µs.* polls.* UNIX socket takes 2.0 times")
         self.assertIn("| Cairn, UDP | Poll | 12.0 | 50.0 | 0.75 (", publish.lone_table(table))
         self.assertIn("| Cairn, UDP | Sleep | 20.0 | 50.0 | 0.50 (", publish.lone_table(table))
         self.assertEqual([(line[1][:4], line[3]) for line in latency.targets([table])],
@@ -367,7 +367,7 @@ class Publishing(unittest.TestCase):
 
     def test_bars_are_proportional(self):
         files = self.generate(self.root)
-        for name, wanted, label in (("lone", [1, 2, 6, 4, 8, 10, 20], "0.10×"),
+        for name, wanted, label in (("lone", [1, 2, 6, 4, 8, 10, 20], "0.75×"),
                                     ("per-core", [3, 1], "3.00×")):
             svg = ElementTree.fromstring(files[self.root / publish.RESULTS / f"{name}.svg"])
             bars = [float(r.get("width")) for r in svg.iter(SVG + "rect")][1:]

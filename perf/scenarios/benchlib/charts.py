@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Draws paired results as SVG bar charts. Every axis is linear and starts at zero."""
+import statistics
 import textwrap
 from typing import NamedTuple
 from xml.sax.saxutils import escape
@@ -14,7 +15,7 @@ SMALL = ' font-size="12"'
 
 
 def times(ratio: float) -> str:
-    return f"{ratio:.2f}×" if ratio < 10 else f"{ratio:.1f}×"
+    return f"{ratio:.2f}×"
 
 
 def words(x: float, y: float, value: str, more: str = "", fill: str = INK) -> str:
@@ -43,18 +44,19 @@ class Bar(NamedTuple):
     label: str
     value: float
     fill: str
+    ratio: float
 
 
-def bar_chart(title: str, bars: list[Bar], unit: str, notes: list[str]) -> str:
-    """Label each bar with its value, and with the quotient of that and the last bar's."""
+def bar_chart(title: str, bars: list[Bar], unit: str, legend: str, notes: list[str]) -> str:
+    """Label each bar with its value, and with its ratio, which `legend` explains."""
     left, plot, y, body = 270, 430, 58.0, []
-    for label, value, fill in bars:
+    for label, value, fill, ratio in bars:
         y += LINE
         width = plot * value / max(b.value for b in bars)
         body += [words(MARGIN, y, label), bar(left, y, width, fill),
                  words(left + width + 8, y, number(value) + unit),
-                 words(WIDTH - MARGIN, y, times(value / bars[-1].value), RIGHT + BOLD)]
-    body.append(words(WIDTH - MARGIN, 58, "relative to the last row", RIGHT + SMALL, PALE))
+                 words(WIDTH - MARGIN, y, times(ratio), RIGHT + BOLD)]
+    body.append(words(WIDTH - MARGIN, 58, legend, RIGHT + SMALL, PALE))
     return svg(title, body, y + 14, notes)
 
 
@@ -91,7 +93,8 @@ def latency_chart(title: str, rows: list[Measured], figures: dict[str, str],
         for i, pair in enumerate(pairs):
             for down, name, fill, ms in zip((0, 19), ("Cairn", "Redis"), (OWN, PEER), pair):
                 y, width = top + step * i + down, plot * ms / max(max(p) for p in pairs)
-                ratio = "" if down else f" ({times(ms / pair[1])})"
+                paired = statistics.median(rows[i].ratios(rows[i].series[0], figure))
+                ratio = "" if down else f" ({times(paired)})"
                 body += [bar(left, y, width, fill),
                          words(left + width + 6, y, f"{name} {number(ms)}{ratio}")]
     return svg(title, body, top + step * len(rows) - 14, notes)
