@@ -4,11 +4,11 @@
 #include "mgmt/redis/data/field_index.h"
 #include "replication/core/splitmix.h"
 
-#define SCANS_MAX	  8u   /* an index costs about as much as this many scans */
-#define INDEXED_BYTES_MIN 512u /* a shorter hash is scanned as fast as an index is searched */
+#define SCANS_MAX	   8u	/* an index costs about as much as this many scans */
+#define INDEXED_BYTES_MIN  512u /* a shorter hash is scanned as fast as an index is searched */
 #define ORDERED_FIELDS_MAX 512u /* Redis keeps the order of fields only in small hashes */
 #define PROBES_MAX	   64u
-#define LENGTH_BYTES	  sizeof(uint32_t)
+#define LENGTH_BYTES	   sizeof(uint32_t)
 
 /* Estimated speeds, for item.work. */
 #define SCANNED_BYTES_PER_NS 2u
