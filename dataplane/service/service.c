@@ -407,7 +407,7 @@ void view_service_receive(struct view_service *s, const struct frame_info *info,
 		if (m.type == MEMBERSHIP_CONFIRM && guard_fences(s->base->guard, h->from))
 			continue;
 		if (m.type == GOSSIP_TYPE || m.type == KEY_MAIL_TYPE || m.type == PULSE_TYPE ||
-		    m.type == SHARED_MAIL_TYPE)
+		    m.type == SHARED_MAIL_TYPE || m.type == GOSSIP_PAGE_TYPE)
 			view_service_gossip(s, h, &m);
 		else
 			s->base->count.drop_no_room += !step(s, &ev);

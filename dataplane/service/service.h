@@ -48,6 +48,7 @@ struct view_service {
 				      */
 	uint8_t notices_due;	     /* bitmap of those that have yet to be delivered */
 	uint32_t gossip_sent;	     /* last sent version of this node's gossip slot */
+	uint32_t page_sent;	     /* likewise, of its gossip page */
 	uint64_t pulses_sent[PULSE_ROW_WORDS];
 	uint32_t command_number;
 	struct membership_command command;

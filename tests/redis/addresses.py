@@ -9,6 +9,7 @@ import json
 import os
 import re
 import select
+import shutil
 import signal
 import socket
 import statistics
@@ -197,19 +198,34 @@ def subscribe():
 
 
 def idle_clients(site):
-    """After a power failure, only the client's keepalive reveals the move."""
     with subscribe() as client:
         old = site.holder()
         result = site.lab.ctl("cluster", "restart", code=0, timeout=300)
         expect(re.findall(r"node(.): restarting", result.err)[-1] == str(old), str(result))
         expect(client.has_ended(), "a holder that gives up the address resets its connections")
-    site.settle()
-    with subscribe() as client:
-        client.socket.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
-        for option in socket.TCP_KEEPIDLE, socket.TCP_KEEPINTVL:
-            client.socket.setsockopt(socket.IPPROTO_TCP, option, 1)
-        with power(site, site.holder()):
-            expect(client.has_ended(), "the keepalive ends the connection")
+
+
+@contextlib.contextmanager
+def firewall():
+    """Like a container's NAT, it lets no segment through that connection tracking rejects."""
+    rules = "table ip t { chain c { type filter hook input priority 0; ct state invalid drop; }; }"
+    is_active = shutil.which("nft") and subprocess.run(["nft", rules]).returncode == 0
+    yield
+    if is_active:
+        subprocess.run(["nft", "delete table ip t"], check=True)
+
+
+def woken_clients(site):
+    """The clients send nothing, and have no keepalive. They fill more than two pages."""
+    with firewall(), contextlib.ExitStack() as stack:
+        old = site.holder()
+        clients = [stack.enter_context(subscribe()) for _ in range(300)]
+        time.sleep(5)  # the holder gossips its list about once per second
+        with power(site, old):
+            site.holder(other_than=old)
+            with subscribe() as new:
+                expect(all(c.has_ended() for c in clients), "the successor ends the connections")
+                expect(new("ping")[0] == b"pong", "its own connections stay")
 
 
 def open_arp():
@@ -446,8 +462,8 @@ def pause(site):
         note(f"{name}: median {statistics.median(seconds)} s of {sorted(seconds)}")
 
 
-CASES = (refusals, guest, faults, idle_clients, foreign, silent_link, suppressed_arp,
-         partial_setting, rollback, two_holders, read_only, hosted, full, many_routes)
+CASES = (refusals, guest, faults, idle_clients, woken_clients, foreign, silent_link,
+         suppressed_arp, partial_setting, rollback, two_holders, read_only, hosted, full, many_routes)
 
 
 def test(build, names):

@@ -80,23 +80,6 @@ def expiring_keys(lab):
         await_count(800, 1200)
 
 
-def keyspace_subscription(lab):
-    def warnings():
-        return re.findall("keyspace_subscription .*hosted database",
-                          pathlib.Path(lab.dir, "node0", "cairnd.log").read_text())
-
-    channel = "__keyevent@0__:expired"
-    with Client(lab.redis(0)) as c, Client(lab.redis(0)) as publisher:
-        expect(c("subscribe", "news")[2] == 1 and not warnings(), "no warning for other channels")
-        expect(c("subscribe", channel)[2] == 2, "the subscription is accepted")
-        until(warnings, 60, "the gateway logs a warning")
-        expect(c("psubscribe", "__keyspace@*")[2] == 3, "a pattern is accepted")
-        publisher.says(1, "publish", channel, "key")
-        expect(c.read()[2] == b"key", "the channel works like any other")
-    until(lambda: lab.metric("cairn_redis_connections") == 0, 60, "a later report")
-    expect(len(warnings()) == 1, "the warning is not repeated")
-
-
 def hung(lab):
     await_health(lab, 200, "healthy at first")
     os.kill(lab.pid("cairn-redis", 0), signal.SIGSTOP)
@@ -183,7 +166,7 @@ def certificates(lab):
 def test(build, args):
     with Lab(build) as lab:
         lab.up_patient("--nodes", 1, "--wal-bytes", "16MiB", threads=2)
-        play_parts(lab, args, (statistics, expiring_keys, keyspace_subscription, hung, port_in_use,
+        play_parts(lab, args, (statistics, expiring_keys, hung, port_in_use,
                                cut_off, certificates))
 
 

@@ -42,12 +42,59 @@ struct socket_request {
 	struct inet_diag_req_v2 body;
 };
 
+struct search {
+	uint32_t ip;
+	void (*visit)(const struct inet_diag_msg *found, void *context);
+	void *context;
+};
+
 /* A listener on "::" has IPv4-mapped connections. */
-static void reset_if_local(const struct nlmsghdr *message, void *context)
+static void visit_if_local(const struct nlmsghdr *message, void *context)
 {
 	const struct inet_diag_msg *found = NLMSG_DATA(message);
-	uint32_t ip = htonl(*(const uint32_t *)context);
-	const uint32_t plain[4] = { ip }, mapped[4] = { 0, 0, htonl(0xffff), ip };
+	const struct search *s = context;
+	const uint32_t plain[4] = { htonl(s->ip) }, mapped[4] = { 0, 0, htonl(0xffff), plain[0] };
+
+	if (memcmp(found->id.idiag_src, found->idiag_family == AF_INET ? plain : mapped,
+		   sizeof(plain)) == 0)
+		s->visit(found, s->context);
+}
+
+static void visit_connections(struct search search)
+{
+	static const uint8_t families[] = { AF_INET, AF_INET6 };
+
+	for (size_t i = 0; i < ARRAY_LEN(families); i++) {
+		const struct socket_request request = {
+			{ sizeof(request), SOCK_DIAG_BY_FAMILY, NLM_F_REQUEST | NLM_F_DUMP, 0, 0 },
+			{ .sdiag_family = families[i],
+			  .sdiag_protocol = IPPROTO_TCP,
+			  .idiag_states = 1u << TCP_ESTABLISHED },
+		};
+
+		(void)netlink_dump(NETLINK_SOCK_DIAG, &request.header, visit_if_local, &search);
+	}
+}
+
+static void add_client(const struct inet_diag_msg *found, void *clients)
+{
+	const struct inet_diag_sockid *id = &found->id;
+	uint32_t ip = id->idiag_dst[found->idiag_family == AF_INET ? 0 : 3];
+
+	address_clients_add(clients, address_connection(ntohl(ip), ntohs(id->idiag_dport),
+							ntohs(id->idiag_sport)));
+}
+
+void address_kernel_list(const struct service_link *link, struct address_clients *clients)
+{
+	clients->count = clients->next = 0;
+	visit_connections((struct search) { link->ip, add_client, clients });
+	address_clients_sort(clients);
+}
+
+/* Without CONFIG_INET_DIAG_DESTROY, the clients notice the move as they would a power failure. */
+static void reset(const struct inet_diag_msg *found, void *context)
+{
 	const struct socket_request request = {
 		{ sizeof(request), SOCK_DESTROY, NLM_F_REQUEST | NLM_F_ACK, 0, 0 },
 		{ .sdiag_family = found->idiag_family,
@@ -55,27 +102,12 @@ static void reset_if_local(const struct nlmsghdr *message, void *context)
 		  .id = found->id },
 	};
 
-	if (memcmp(found->id.idiag_src, found->idiag_family == AF_INET ? plain : mapped,
-		   sizeof(plain)) == 0)
-		(void)netlink_call(NETLINK_SOCK_DIAG, &request.header);
-}
-
-/* Without CONFIG_INET_DIAG_DESTROY, the clients notice the move as they would a power failure. */
-static void reset_connections(uint8_t family, uint32_t ip)
-{
-	const struct socket_request request = {
-		{ sizeof(request), SOCK_DIAG_BY_FAMILY, NLM_F_REQUEST | NLM_F_DUMP, 0, 0 },
-		{ .sdiag_family = family,
-		  .sdiag_protocol = IPPROTO_TCP,
-		  .idiag_states = 1u << TCP_ESTABLISHED },
-	};
-
-	(void)netlink_dump(NETLINK_SOCK_DIAG, &request.header, reset_if_local, &ip);
+	(void)context;
+	(void)netlink_call(NETLINK_SOCK_DIAG, &request.header);
 }
 
 void address_kernel_remove(const struct service_link *link)
 {
-	reset_connections(AF_INET, link->ip);
-	reset_connections(AF_INET6, link->ip);
+	visit_connections((struct search) { link->ip, reset, NULL });
 	(void)change(link, RTM_DELADDR, 0);
 }

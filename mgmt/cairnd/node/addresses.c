@@ -7,6 +7,7 @@
 #include "mgmt/cairnd/cluster/events.h"
 #include "mgmt/cairnd/node/address_kernel.h"
 #include "mgmt/cairnd/node/hosted.h"
+#include "mgmt/cairnd/node/monitor.h"
 #include "mgmt/os/clock.h"
 #include "replication/core/time_units.h"
 
@@ -16,6 +17,8 @@
 #define MOVE_NS	    (5 * NSEC_PER_SEC)	   /* longer than a move, and than an address's lifetime */
 #define OUTVOTED_NS (2500 * NSEC_PER_MSEC) /* outlasts the complaints about the previous holder */
 #define PROBES_MIN  2u			   /* unanswered, before a node takes an address */
+#define PAGE_NS	    (110 * NSEC_PER_MSEC)  /* lets the peers poll twice */
+#define LIST_NS	    NSEC_PER_SEC
 
 /* Allows for one lost announcement or probe. */
 static uint64_t recent_ns(const struct api_view *view)
@@ -40,8 +43,13 @@ static void close_address(struct address *a)
 
 void addresses_close(struct addresses *all)
 {
-	while (all->count > 0)
-		close_address(&all->address[--all->count]);
+	while (all->count > 0) {
+		struct address *a = &all->address[--all->count];
+
+		close_address(a);
+		address_clients_free(&a->clients);
+		address_wake_stop(&a->wake);
+	}
 }
 
 static struct address take_or_create(struct addresses *all, const struct service_address *setting,
@@ -220,6 +228,7 @@ static void enforce(struct addresses *all, struct address *a, const struct api_v
 		return;
 	service_link_announce(&a->link, a->fd, view->config);
 	note_sent(all, a, now_ns);
+	address_wake_start(&a->wake, &a->clients);
 }
 
 /*
@@ -272,6 +281,42 @@ static void send_next(struct addresses *all, const struct api_view *view)
 	}
 }
 
+static void receive_clients(struct addresses *all, const struct api_view *view,
+			    struct monitor *monitor)
+{
+	struct address_page page;
+
+	for (uint8_t n = 0; n < NODES_MAX; n++) {
+		if (n == view->config->node_id || !monitor_receive_page(monitor, n, &page))
+			continue;
+		for (struct address *a = all->address; a < all->address + all->count; a++)
+			if (a->setting.ip == page.ip && !a->is_held)
+				address_clients_apply(&a->clients, &page);
+	}
+}
+
+/* The addresses take turns. */
+static void send_clients(struct addresses *all, const struct api_view *view,
+			 struct monitor *monitor)
+{
+	for (int i = 0; i < all->count && view->now_ns - all->page_ns >= PAGE_NS; i++) {
+		all->page_index = (all->page_index + 1) % all->count;
+		struct address *a = &all->address[all->page_index];
+		bool is_complete = a->clients.next == 0;
+
+		if (!a->is_held || (is_complete && view->now_ns - a->listed_ns < LIST_NS))
+			continue;
+		if (is_complete) {
+			address_kernel_list(&a->link, &a->clients);
+			a->listed_ns = view->now_ns;
+		}
+		struct address_page page = address_clients_next_page(&a->clients, a->setting.ip);
+
+		monitor_send_page(monitor, (uint8_t)view->config->node_id, &page);
+		all->page_ns = view->now_ns;
+	}
+}
+
 static void add_event(const struct address *a, const struct api_view *view, struct events *events)
 {
 	char text[EVENTS_TEXT_BYTES], ip[16];
@@ -304,6 +349,7 @@ void addresses_poll(struct addresses *all, const struct api_view *view, struct m
 	follow_settings(all, view->config, view->now_ns);
 	for (int i = 0; i < all->count; i++)
 		observe(&all->address[i], view, all->primary.live);
+	receive_clients(all, view, monitor);
 	elect(all, view, monitor);
 	for (struct address *a = all->address; a < all->address + all->count; a++) {
 		bool was_held = a->is_held;
@@ -314,7 +360,10 @@ void addresses_poll(struct addresses *all, const struct api_view *view, struct m
 		must(!a->is_held || !a->obstacle);
 		if (a->is_held != was_held)
 			add_event(a, view, events);
+		if (a->is_held)
+			address_wake_poll(&a->wake, a->setting.ip, view->now_ns);
 	}
+	send_clients(all, view, monitor);
 	send_next(all, view);
 	all->due_ns = all->count > 0 || config_has_redis_cluster(view->config)
 			      ? view->now_ns + POLL_NS

@@ -8,6 +8,7 @@
 #define CAIRN_MGMT_CAIRND_NODE_ADDRESSES_H
 
 #include "mgmt/cairnd/node/address_peers.h"
+#include "mgmt/cairnd/node/address_wake.h"
 #include "mgmt/cairnd/node/primary.h"
 #include "mgmt/common/service_link.h"
 
@@ -39,6 +40,10 @@ struct address {
 	uint64_t announced_ns;
 	struct service_link_news claim;
 	uint64_t first_claim_ns, last_claim_ns; /* of the current series of claims */
+
+	struct address_clients clients; /* of the holder, which may be this node */
+	uint64_t listed_ns;		/* when this node last read them from its kernel */
+	struct address_wake wake;
 };
 
 /* Zero-initialise before use. */
@@ -47,6 +52,8 @@ struct addresses {
 	int count;
 	struct address address[SERVICE_ADDRESSES_MAX];
 	uint64_t send_ns; /* before which this node sends no ARP packet that can wait */
+	uint64_t page_ns; /* when this node last gossiped a page of clients */
+	int page_index;	  /* of that page's address */
 	uint64_t due_ns;  /* of the next poll, or UINT64_MAX */
 };
 

@@ -23,7 +23,7 @@ static void attach(struct monitor *m, const struct api_view *view)
 		return;
 	m->gossip = region_map(view->config, CTL_FILE_GOSSIP,
 			       (struct region_owner) { GOSSIP_MAGIC, pid }, &m->gossip_bytes);
-	if (m->gossip && m->gossip_bytes < sizeof(*m->gossip)) {
+	if (m->gossip && m->gossip_bytes < offsetof(struct gossip_region, page)) {
 		munmap(m->gossip, m->gossip_bytes);
 		m->gossip = NULL;
 	}
@@ -48,6 +48,31 @@ static void read_gossip(struct monitor *m, const struct api_view *view)
 		m->latest[n].last = s;
 		m->latest[n].at_ns = view->now_ns;
 	}
+}
+
+static struct gossip_page *page_of(const struct monitor *m, uint8_t node)
+{
+	return m->gossip && m->gossip_bytes >= sizeof(*m->gossip) ? &m->gossip->page[node] : NULL;
+}
+
+void monitor_send_page(struct monitor *m, uint8_t self, const struct address_page *page)
+{
+	struct gossip_page *own = page_of(m, self);
+
+	if (!own)
+		return;
+	if (own->seq % 2 != 0) /* a previous cairnd has crashed in mid-write */
+		own->seq++;
+	seqlock_write(&own->seq, own->word, page, sizeof(*page));
+}
+
+bool monitor_receive_page(struct monitor *m, uint8_t node, struct address_page *ret_page)
+{
+	const struct gossip_page *slot = page_of(m, node);
+
+	return slot && seqlock_version(&slot->seq) != m->latest[node].page_seq &&
+	       seqlock_read(&slot->seq, slot->word, ret_page, sizeof(*ret_page),
+			    &m->latest[node].page_seq);
 }
 
 static void sample_totals(struct monitor *m, const struct api_view *view, const struct totals *t)

@@ -7,6 +7,7 @@
 #define CAIRN_MGMT_CAIRND_NODE_MONITOR_H
 
 #include "mgmt/cairnd/monitoring/core_wait.h"
+#include "mgmt/cairnd/node/address_clients.h"
 #include "mgmt/cairnd/node/view.h"
 #include "mgmt/telemetry/history.h"
 #include "mgmt/telemetry/slow.h"
@@ -22,7 +23,8 @@ struct monitor {
 	size_t gossip_bytes;
 	struct {
 		struct summary last;
-		uint32_t seq; /* slot version when `last` was read */
+		uint32_t seq;	   /* slot version when `last` was read */
+		uint32_t page_seq; /* likewise, of the last page */
 		uint64_t at_ns;
 	} latest[NODES_MAX];
 	struct summary node[NODES_MAX]; /* the summaries that are not stale */
@@ -43,6 +45,12 @@ void monitor_poll(struct monitor *m, const struct api_view *view, uint64_t unix_
 
 /* Puts this node's entry into its summaries, and sends the latest one again immediately. */
 void monitor_publish_gateway(struct monitor *m, uint8_t self, const struct gateway_table *table);
+
+/* A page replaces the sender's previous one, whether or not the peers have read that. */
+void monitor_send_page(struct monitor *m, uint8_t self, const struct address_page *page);
+
+/* Returns true and sets *ret_page if the node has sent a page since the last call. */
+bool monitor_receive_page(struct monitor *m, uint8_t node, struct address_page *ret_page);
 
 /* The version of the node's dataplane, or NULL if unknown. `m` may be NULL. */
 const char *monitor_version(const struct monitor *m, const struct api_view *view, uint8_t node);

@@ -7,7 +7,6 @@
 
 #include "mgmt/common/log.h"
 #include "mgmt/os/file.h"
-#include "mgmt/redis/gateway/pubsub/notifications.h"
 #include "mgmt/redis/server/cluster.h"
 #include "replication/core/time_units.h"
 
@@ -50,17 +49,6 @@ static void log_refusals(struct acl *acl)
 				  refusals->user, (unsigned long long)refusals->count);
 		refusals->count = 0;
 	}
-}
-
-/* One line per process, whichever thread has the subscriber. */
-static void log_keyspace_subscriber(void)
-{
-	static atomic_flag is_logged = ATOMIC_FLAG_INIT;
-
-	if (pubsub_had_keyspace_subscriber() && !atomic_flag_test_and_set(&is_logged))
-		log_event(LOG_LEVEL_WARNING, "keyspace_subscription",
-			  "message=\"a client subscribed to keyspace notifications, which the "
-			  "gateway does not send; use a hosted database with --keyspace-events\"");
 }
 
 static uint64_t limits_reached(struct gateway *g)
@@ -112,7 +100,6 @@ static void publish(struct alarm *t)
 		report.routed[reason] = cluster_routed(g->queues.backend, reason);
 	seqlock_write(&r->slot->seq, r->slot->word, &report, sizeof(report));
 	log_refusals(&g->acl);
-	log_keyspace_subscriber();
 	alarm_set(&g->alarms, t, INTERVAL_NS);
 }
 

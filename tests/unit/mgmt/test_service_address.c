@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The settings of service addresses, and the election of the primary gateway. */
+/* The settings of service addresses, their lists of clients, and the election of the primary. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdint.h>
@@ -73,10 +73,79 @@ static void every_state_leads_to_one_lasting_primary(void **state)
 	}
 }
 
+#define FULL ((uint32_t)ADDRESS_PAGE_MAX)
+
+/* Lists `count` connections whose numbers are multiples of `step`. */
+static void list_clients(struct address_clients *c, uint32_t count, uint64_t step)
+{
+	address_clients_free(c);
+	for (uint32_t i = count; i > 0; i--)
+		address_clients_add(c, i * step);
+	address_clients_sort(c);
+}
+
+static void send_pages(struct address_clients *from, struct address_clients *to, int lost)
+{
+	int index = 0;
+
+	do {
+		struct address_page page = address_clients_next_page(from, 1);
+
+		if (index++ != lost)
+			address_clients_apply(to, &page);
+	} while (from->next != 0);
+}
+
+static void pages_copy_the_list_of_clients(void **state)
+{
+	const uint32_t counts[] = {
+		0, 1, FULL, 5 * FULL + 1, FULL + 1, ADDRESS_CLIENTS_MAX + 1, 0
+	};
+	struct address_clients holder = { 0 }, peer = { 0 };
+
+	(void)state;
+	for (size_t i = 0; i < ARRAY_LEN(counts); i++) {
+		list_clients(&holder, counts[i], 10 - i);
+		send_pages(&holder, &peer, -1);
+		assert_int_equal(peer.count, min_u32(counts[i], ADDRESS_CLIENTS_MAX));
+		for (uint32_t k = 0; k < peer.count; k++)
+			assert_int_equal(peer.connection[k], holder.connection[k]);
+	}
+	list_clients(&holder, 3 * FULL, 2);
+	send_pages(&holder, &peer, 0);
+	assert_int_equal(peer.count, 2 * FULL);
+	send_pages(&holder, &peer, 1);
+	assert_int_equal(peer.count, 3 * FULL);
+	address_clients_free(&holder);
+	address_clients_free(&peer);
+}
+
+static void invalid_pages_are_ignored(void **state)
+{
+	static const struct address_page pages[] = {
+		{ .count = FULL + 1, .last = 9 },
+		{ .first = 9, .last = 1 },
+		{ .count = 2, .last = 9, .connection = { 5, 4 } },
+		{ .count = 1, .first = 2, .last = 9, .connection = { 1 } },
+		{ .count = 1, .last = 9, .connection = { 10 } },
+	};
+	struct address_clients peer = { 0 };
+
+	(void)state;
+	list_clients(&peer, 20, 1);
+	for (size_t i = 0; i < ARRAY_LEN(pages); i++) {
+		address_clients_apply(&peer, &pages[i]);
+		assert_int_equal(peer.count, 20);
+	}
+	address_clients_free(&peer);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(lists_are_parsed),
+		cmocka_unit_test(pages_copy_the_list_of_clients),
+		cmocka_unit_test(invalid_pages_are_ignored),
 		cmocka_unit_test(every_state_leads_to_one_lasting_primary),
 	};
 

@@ -374,6 +374,14 @@ static void test_a_message_is_stored_once(void **state)
 	}
 }
 
+static void test_keyspace_notifications_are_refused(void **state)
+{
+	(void)state;
+	talk(&b, "subscribe c __keyevent@0__:expired;psubscribe __keyspace*:a;psubscribe __key*",
+	     "-UNSUPPORTED the gateway sends no keyspace;-UNSUPPORTED;-UNSUPPORTED");
+	talk(&b, "get k;subscribe __key", "$-1;*3 $9 subscribe $5 __key :1");
+}
+
 static void test_subscribers_are_counted_at_every_gateway(void **state)
 {
 	(void)state;
@@ -576,6 +584,7 @@ int main(void)
 		TEST(test_subscribers_poll_only_without_a_watch),
 		TEST(test_messages_leave_the_store_to_the_data),
 		TEST(test_a_message_is_stored_once),
+		TEST(test_keyspace_notifications_are_refused),
 		TEST(test_subscribers_are_counted_at_every_gateway),
 		TEST(test_a_large_acl_does_not_wait_for_large_values),
 		TEST(test_a_distant_gateway_gets_its_turn),

@@ -3,7 +3,6 @@
 
 #include "mgmt/redis/gateway/admin/sentinel.h"
 #include "mgmt/redis/gateway/gateway.h"
-#include "mgmt/redis/gateway/pubsub/notifications.h"
 
 _Static_assert(PUBSUB_KINDS == CENSUS_KINDS, "the census stores the kind");
 
@@ -128,19 +127,6 @@ static bool is_guest(struct table_entry *subscribed)
 	return CONTAINER(subscribed, struct subscription, entry)->topic->is_guest;
 }
 
-static atomic_bool had_keyspace_subscriber;
-
-bool pubsub_had_keyspace_subscriber(void)
-{
-	return had_keyspace_subscriber;
-}
-
-static bool is_keyspace_channel(struct text name)
-{
-	return text_begins(name, text_of("__keyspace")) ||
-	       text_begins(name, text_of("__keyevent")) || text_begins(name, text_of("__key*"));
-}
-
 /* `name` is the topic's, and ends with the name that the client has `given`. */
 static void subscribe(struct connection *c, enum pubsub_kind kind, struct text given,
 		      struct text name)
@@ -186,8 +172,6 @@ static void subscribe(struct connection *c, enum pubsub_kind kind, struct text g
 	}
 	census_touch(&p->census, t->page_index);
 	p->bus.listens = true;
-	if (is_keyspace_channel(given))
-		had_keyspace_subscriber = true;
 }
 
 static void unsubscribe(struct connection *c, enum pubsub_kind kind, struct table_entry *e)
@@ -558,10 +542,22 @@ static void caught_up(struct bus_waiter *w, enum outcome outcome)
 		confirm_when_counted(r);
 }
 
+/* Returns false with an error reply if the client would wait for keyspace notifications. */
+static bool is_supported(struct request *r, struct text name)
+{
+	if (text_begins(name, text_of("__keyspace")) || text_begins(name, text_of("__keyevent")) ||
+	    text_begins(name, text_of("__key*")))
+		return reply_error(
+			&r->reply,
+			"UNSUPPORTED the gateway sends no keyspace notifications; use a hosted "
+			"database with --keyspace-events");
+	return true;
+}
+
 void pubsub_subscribe(struct request *r)
 {
 	for (uint32_t i = 1; i < r->argc; i++) {
-		if (is_valid_name(r, r->argv[i]))
+		if (is_valid_name(r, r->argv[i]) && is_supported(r, r->argv[i]))
 			continue;
 		request_finish(r, OUTCOME_OK);
 		return;
