@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The runtime file in which cairnd lists the cluster's gateways for Redis Cluster clients. */
+/* The runtime file in which cairnd lists the cluster's gateways for Cluster and Sentinel clients.
+ */
 #ifndef CAIRN_MGMT_COMMON_GATEWAY_TABLE_H
 #define CAIRN_MGMT_COMMON_GATEWAY_TABLE_H
 
@@ -19,7 +20,7 @@
 
 /* This structure is also a part of the summaries that the daemons exchange. */
 struct gateway_entry {
-	uint16_t reserved[2]; /* written as 0, and ignored */
+	uint16_t port, tls_port; /* as announced for [redis] listen and tls_listen; 0: none */
 	uint8_t flags;
 	/*
 	 * Empty unless config_has_redis_cluster(). If the gateway has TLS, the host for other

@@ -62,7 +62,8 @@ def users(lab, database):
     with log_in(database, "shop", "one") as client:
         client.says(1, "LPUSH", "shop:queue", "job")
         client.says(Error("NOPERM"), "LPUSH", "other", "job")
-        client.says(Error("NOPERM"), "CONFIG", "SET", "hz", 5)
+        refusal = client("CONFIG", "SET", "hz", 5)
+        expect(refusal.startswith("NOPERM") and "cairnctl hosted set" in refusal, refusal)
         setuser(lab, "shop", ">two", "-lpush")
         log_in(database, "shop", "two").close()
         client.says(Error("NOPERM"), "LPUSH", "shop:queue", "job")

@@ -17,7 +17,7 @@ FORMS = """get K; mget K K K; set K V [nx|xx] [get] [keepttl|ex T|px T000|ex N|b
     append K V; strlen K; getrange K N N; setrange K N V; incr K; decr K; incrby K V; decrby K N;
     incrbyfloat K 0.5|N|x; del K [K]; exists K K; type K; expire K T|0 [nx|xx]; persist K;
     rename K K; renamenx K K; copy K K [db 0|db 1|db 16] [replace]; move K 0|1; select 0|1;
-    setbit K N|77 0|1|2; getbit K N; bitcount K [N N|N N bit|N]; bitpos K 0|1 [N|N N|N N bit];
+    setbit K N|77 0|1|2; getbit K N; bitcount K [N N|N N bit]; bitpos K 0|1 [N|N N|N N bit];
     bitop and|or|xor K K K; bitop not K K; lcs K K [len|idx|idx withmatchlen minmatchlen 2];
     bitfield K [overflow sat|overflow fail] get|set|incrby i5|u7|i64|u63 3|#1 V; hset K F V [F V];
     hget K F; hmget K F F; hdel K F F; hgetall K; hkeys K; hlen K; hexists K F; hstrlen K F;

@@ -66,6 +66,10 @@ static void describe(struct primary *p, const struct config *c)
 	if (!config_has_redis_cluster(c))
 		return;
 	(void)gateway_table_set_hosts(c, &p->own); /* api_announce_notices() reports a failure */
+	if (c->redis_listen.port != 0)
+		p->own.port = announce_choose(c, c->redis_listen, false).port;
+	if (c->redis_tls_listen.port != 0)
+		p->own.tls_port = announce_choose(c, c->redis_tls_listen, true).port;
 	const char *plain = announce_second_host(p->own.host, sizeof(p->own.host));
 
 	p->has_link = has_link_to(p->own.host) && (plain == p->own.host || has_link_to(plain));

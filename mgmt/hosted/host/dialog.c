@@ -203,6 +203,17 @@ static void change_info(const struct dialog *d, uint8_t *part, size_t bytes)
 		field[i] = (uint8_t)('0' + offset % 10);
 }
 
+static void change_error(uint8_t *part, size_t bytes)
+{
+	static const char theirs[] = "has no permissions to run the 'config|set' command";
+	static const char ours[] = "cannot run 'config|set'; use 'cairnctl hosted set'";
+	uint8_t *found = memmem(part, bytes, theirs, strlen(theirs));
+
+	_Static_assert(sizeof(theirs) == sizeof(ours), "a reply keeps its length");
+	if (found)
+		memcpy(found, ours, sizeof(ours) - 1);
+}
+
 size_t dialog_output(struct dialog *d, uint8_t *data, size_t bytes)
 {
 	struct text rest = { data, bytes };
@@ -226,6 +237,8 @@ size_t dialog_output(struct dialog *d, uint8_t *data, size_t bytes)
 		d->shared->refused_writes += is_oom;
 		if (framer_is_error(&d->reply))
 			session_take_error(&d->session, d->replies);
+		if (d->reply.type == '-')
+			change_error(data + start, end - start);
 		if (kind == SPECIAL_POP && early == start)
 			early = end;
 		if (kind == SPECIAL_INFO)

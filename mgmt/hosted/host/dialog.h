@@ -10,6 +10,7 @@
  * - INFO would show the maximum offset, which the host acknowledges so that no WAIT blocks. The
  *   true offset replaces it, padded with zeros.
  * - AUTH and HELLO get the name of the confined user whose password they contain (login.h).
+ * - The refusal of CONFIG SET names the command that changes a hosted database's settings.
  *
  * Matching needs one reply per command. After a subscription, CLIENT REPLY, an inline command or a
  * protocol error, the dialog is opaque, and later commands get no special treatment.

@@ -71,12 +71,11 @@ struct range {
 	bool backwards; /* both indexes were negative and in reverse order */
 };
 
-/* Parse [start [end [BYTE|BIT]]], starting at argument `from`. */
-static bool range_of(struct call *c, uint32_t from, struct text value, struct range *ret)
+/* Parse [start [end [BYTE|BIT]]], starting at argument `from`, and then read the value. */
+static bool range_of(struct call *c, uint32_t from, struct text *ret_value, struct range *ret)
 {
 	bool in_bits = c->argc > from + 2 && text_is(c->argv[from + 2], "bit");
-	int64_t first = 0, last = -1, unit = in_bits ? 1 : 8,
-		count = (int64_t)value.bytes * 8 / unit;
+	int64_t first = 0, last = -1, unit = in_bits ? 1 : 8;
 
 	if (c->argc > from + 3)
 		return reply_error(c->reply, REPLY_SYNTAX);
@@ -85,6 +84,10 @@ static bool range_of(struct call *c, uint32_t from, struct text value, struct ra
 		return false;
 	if (c->argc > from + 2 && !in_bits && !text_is(c->argv[from + 2], "byte"))
 		return reply_error(c->reply, REPLY_SYNTAX);
+	if (!call_value(c, 0, ITEM_STRING, ret_value))
+		return false;
+	int64_t count = (int64_t)ret_value->bytes * 8 / unit;
+
 	ret->backwards = first < 0 && last < 0 && first > last;
 	first = min_i64(first < 0 ? max_i64(first + count, 0) : first, count);
 	last = min_i64(last < 0 ? max_i64(last + count, 0) : last, count - 1);
@@ -114,15 +117,9 @@ static int64_t count_ones(struct text value, const struct range *r)
 void bits_count(struct call *c)
 {
 	struct range r = { 0 };
-	struct text value;
+	struct text value = { 0 };
 
-	if (!call_value(c, 0, ITEM_STRING, &value))
-		return;
-	if (!item_exists(call_item(c, 0), true)) {
-		reply_integer(c->reply, 0);
-		return;
-	}
-	if (c->argc == 3 ? !reply_error(c->reply, REPLY_SYNTAX) : !range_of(c, 2, value, &r))
+	if (c->argc == 3 ? !reply_error(c->reply, REPLY_SYNTAX) : !range_of(c, 2, &value, &r))
 		return;
 	call_item(c, 0)->work += (size_t)max_i64(r.last - r.first, 0) / 32;
 	reply_integer(c->reply, r.backwards ? 0 : count_ones(value, &r));
@@ -131,7 +128,7 @@ void bits_count(struct call *c)
 void bits_position(struct call *c)
 {
 	struct range r = { 0 };
-	struct text value;
+	struct text value = { 0 };
 	int64_t on, bit;
 
 	if (!call_integer(c, 2, &on))
@@ -140,14 +137,12 @@ void bits_position(struct call *c)
 		reply_error(c->reply, "ERR The bit argument must be 1 or 0.");
 		return;
 	}
-	if (!call_value(c, 0, ITEM_STRING, &value))
+	if (!range_of(c, 3, &value, &r))
 		return;
 	if (!item_exists(call_item(c, 0), true)) {
 		reply_integer(c->reply, -on);
 		return;
 	}
-	if (!range_of(c, 3, value, &r))
-		return;
 	for (bit = r.first; bit <= r.last && bit_at(value, bit) != on; bit++)
 		if (has_word(&r, bit) && load_u64(value.data + bit / 8) == (on ? 0 : UINT64_MAX))
 			bit += 63;

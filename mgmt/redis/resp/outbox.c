@@ -29,6 +29,11 @@ void outbox_message_release(struct outbox_message *m)
 		buffer_release(m->account, m, sizeof(*m) + m->bytes);
 }
 
+struct text outbox_message_text(const struct outbox_message *m)
+{
+	return (struct text) { m->data, m->bytes };
+}
+
 size_t outbox_message_bytes(const struct outbox_message *m)
 {
 	return m->bytes;

@@ -25,6 +25,7 @@ struct outbox {
 struct outbox_message *outbox_message_new(struct account *account, struct text bytes);
 void outbox_message_release(struct outbox_message *m);
 size_t outbox_message_bytes(const struct outbox_message *m);
+struct text outbox_message_text(const struct outbox_message *m);
 
 /* outbox_clear() discards the output and frees all memory. The outbox remains usable. */
 void outbox_init(struct outbox *o, struct account *account);

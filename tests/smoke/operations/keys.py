@@ -179,7 +179,7 @@ def on_record(lab):
     lab.there("redis", "--password-file", "-", "acl", "setuser", "u", "on", data="hunter2\n",
               code=0, env=env)
     lab.there("redis", "auth", "u", "hunter2", code=0, env=env)
-    lab.there("redis", "AUTH", "hunter2", code=0, env=env)
+    lab.there("redis", "AUTH", "hunter2", code=1, env=env)
     for words in ["auth hunter2"], ["acl", "setuser u >hunter2"]:
         lab.there("redis", *words, code=1, env=env)
     events = lab.there("events", env=env).out

@@ -374,6 +374,33 @@ static void test_a_message_is_stored_once(void **state)
 	}
 }
 
+static void test_a_reply_precedes_its_own_messages(void **state)
+{
+	(void)state;
+	talk(&b, "hello 3;subscribe c", "%7;>3");
+	talk(&b, "publish c m", ":1;>3 $7 message $1 c $1 m");
+	talk(&b, "multi;publish c 1;publish c 2;exec",
+	     "+OK;+QUEUED;+QUEUED;*2 :1 :1;>3 $7 message $1 c $1 1;>3 $7 message $1 c $1 2");
+	talk(&b, "eval return(redis.call('publish','c','s')) 0", ":1;>3 $7 message $1 c $1 s");
+	talk(&b, "publish c m;unsubscribe", ":1;>3 $7 message;>3 $11 unsubscribe");
+}
+
+static void test_bit_ranges_are_checked_before_the_key(void **state)
+{
+	(void)state;
+	talk(&a, "bitcount k a b;bitcount k 0;bitcount k 0 1 x;bitpos k 1 a;bitpos k 1 0 1 x",
+	     "-ERR value is not an integer;-ERR syntax;-ERR syntax;-ERR value is not;-ERR syntax");
+	talk(&a, "bitcount k;bitcount k 0 -1 bit;bitpos k 0 3;bitpos k 1", ":0;:0;:0;:-1");
+	talk(&a, "hset k f v;bitcount k a b;bitcount k 0 1", ":1;-ERR value is not;-WRONGTYPE");
+}
+
+static void test_a_password_that_no_user_has_is_refused(void **state)
+{
+	(void)state;
+	talk(&a, "auth wrong;auth default wrong;hello 2 auth default wrong",
+	     "-ERR AUTH <password> called without any password;+OK;*14");
+}
+
 static void test_keyspace_notifications_are_refused(void **state)
 {
 	(void)state;
@@ -584,6 +611,9 @@ int main(void)
 		TEST(test_subscribers_poll_only_without_a_watch),
 		TEST(test_messages_leave_the_store_to_the_data),
 		TEST(test_a_message_is_stored_once),
+		TEST(test_a_reply_precedes_its_own_messages),
+		TEST(test_bit_ranges_are_checked_before_the_key),
+		TEST(test_a_password_that_no_user_has_is_refused),
 		TEST(test_keyspace_notifications_are_refused),
 		TEST(test_subscribers_are_counted_at_every_gateway),
 		TEST(test_a_large_acl_does_not_wait_for_large_values),

@@ -29,9 +29,9 @@ static void open_port(struct rig_client *c, uint32_t gateway, uint32_t share, ui
 static int set_up_ports(void **state)
 {
 	set_up(state);
-	table = (struct gateway_table) { .node = { { { 0 }, GATEWAY_READY, "zero" },
-						   { { 0 }, GATEWAY_READY, "one" },
-						   { { 0 }, GATEWAY_READY, "two" } } };
+	table = (struct gateway_table) { .node = { { 6379, 0, GATEWAY_READY, "zero" },
+						   { 6379, 0, GATEWAY_READY, "one" },
+						   { 6379, 0, GATEWAY_READY, "two" } } };
 	is_table_stale = false;
 	for (uint32_t i = 0; i < SHARES; i++) {
 		table.extra[i] = (struct gateway_extra) { 7000, 7100, SHARES, DATABASE, 0, 0 };
@@ -271,6 +271,35 @@ static void only_cluster_ports_report_cluster_mode(void **state)
 	talk(&a, "cluster slots;cluster countkeysinslot 1", "-ERR This;-ERR This");
 }
 
+static void each_port_reports_its_role_in_the_map(void **state)
+{
+	(void)state;
+	talk(&port[0], "role", "*3 $6 master");
+	expect_match(&port[0], "info replication", "*role:master*");
+	talk(&port[1], "role;set c 1", "*5 $5 slave $3 one :7001 $9 connected;+OK");
+	expect_match(&port[1], "info replication", "*role:slave*host:one*port:7001*status:up*");
+	expect_match(&port[1], "hello", "*role*replica*");
+	table.node[1].flags = table.node[2].flags = 0;
+	expect_match(&port[1], "hello", "*role*master*");
+}
+
+static void sentinel_lists_the_other_working_gateways(void **state)
+{
+	(void)state;
+	snprintf(a.connection->own_address, CONNECTION_ADDRESS_BYTES, "10.0.0.1:6379");
+	expect_match(&a, "sentinel sentinels mymaster", "?2\r*ip*one*6379*sentinel*ip*two*6379*");
+	table.node[1].flags = 0;
+	expect_match(&a, "sentinel sentinels mymaster", "?1\r*ip*two*");
+	expect_match(&a, "sentinel master mymaster", "*num-other-sentinels\r\n$1\r\n1\r*");
+	talk(&a, "sentinel ckquorum mymaster;sentinel ckquorum hosted:absent",
+	     "+OK 2 usable Sentinels.;-ERR No such master");
+	a.connection->is_tls = true;
+	talk(&a, "sentinel sentinels mymaster", "*0");
+	a.connection->is_tls = false;
+	is_table_stale = true;
+	talk(&a, "sentinel sentinels mymaster", "*0");
+}
+
 static void each_port_counts_its_own_subscribers(void **state)
 {
 	(void)state;
@@ -402,6 +431,8 @@ int main(void)
 		PORT_TEST(other_databases_are_out_of_reach),
 		PORT_TEST(a_port_can_serve_the_native_keys_on_request),
 		PORT_TEST(only_cluster_ports_report_cluster_mode),
+		PORT_TEST(each_port_reports_its_role_in_the_map),
+		PORT_TEST(sentinel_lists_the_other_working_gateways),
 		PORT_TEST(each_port_counts_its_own_subscribers),
 		PORT_TEST(sharded_channels_are_separate_and_keep_the_order),
 		PORT_TEST(earlier_releases_see_no_sharded_message),

@@ -64,7 +64,8 @@ static const struct row {
 	{ WORKS, "acl whoami|acl cat|role|lolwut|config get port|info keyspace" },
 	{ VARIES, "acl genpass" },
 	{ WORKS, "sentinel get-master-addr-by-name mymaster|sentinel master mymaster|"
-	  "sentinel masters|sentinel replicas x|sentinel slaves x|sentinel sentinels x" },
+	  "sentinel masters|sentinel replicas x|sentinel slaves x|sentinel sentinels x|"
+"sentinel ckquorum mymaster" },
 	{ WORKS, "cluster x|cluster slots|cluster shards|cluster nodes|cluster info|cluster myid|"
 	  "cluster myshardid|cluster replicas x|cluster slaves x|cluster keyslot s|"
 	  "cluster countkeysinslot 3828|cluster getkeysinslot 3828 9" },

@@ -386,6 +386,11 @@ bool acl_log_in(struct request *r, struct text name, struct text password)
 		return reply_error(&r->reply,
 				   "WRONGPASS invalid username-password pair or user is disabled.");
 	}
+	/* As in Redis. The client would otherwise take a mistyped password for its own user's. */
+	if (r->argc == 2 && !user_has_password(u, hash))
+		return reply_error(&r->reply,
+				   "ERR AUTH <password> called without any password configured for "
+				   "the default user. Are you sure your configuration is correct?");
 	if (pubsub_count(c) > 0 && u->home != c->home)
 		return reply_error(&r->reply,
 				   "ERR this connection is subscribed to the channels of another "

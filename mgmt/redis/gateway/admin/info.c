@@ -145,11 +145,18 @@ static void stats(const struct connection *c, struct buffer *out)
 
 static void replication(const struct connection *c, struct buffer *out)
 {
-	struct gateway *g = c->gateway;
+	struct announce master;
 
 	/* Load balancers look for role:master. */
-	buffer_printf(out, "role:%s\r\n",
-		      g->cut_off ? "slave\r\nmaster_link_status:down" : "master");
+	if (c->gateway->cut_off)
+		buffer_printf(out, "role:slave\r\nmaster_link_status:down\r\n");
+	else if (slots_find_master(c, &master))
+		buffer_printf(out,
+			      "role:slave\r\nmaster_host:%s\r\nmaster_port:%u\r\n"
+			      "master_link_status:up\r\n",
+			      master.host, master.port);
+	else
+		buffer_printf(out, "role:master\r\n");
 	buffer_printf(out, "connected_slaves:0\r\nmaster_repl_offset:0\r\n");
 }
 
@@ -292,6 +299,17 @@ void info_reset(struct request *r)
 
 void info_role(struct request *r)
 {
+	struct announce master;
+
+	if (slots_find_master(r->connection, &master)) {
+		reply_array(&r->reply, 5);
+		reply_string(&r->reply, "slave");
+		reply_string(&r->reply, master.host);
+		reply_integer(&r->reply, master.port);
+		reply_string(&r->reply, "connected");
+		reply_integer(&r->reply, 0);
+		return;
+	}
 	reply_array(&r->reply, 3);
 	reply_string(&r->reply, "master");
 	reply_integer(&r->reply, 0);

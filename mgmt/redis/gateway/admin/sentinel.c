@@ -4,11 +4,13 @@
 #include <stdio.h>
 
 #include "mgmt/redis/gateway/admin/basics.h"
+#include "mgmt/redis/gateway/admin/sentinel_peers.h"
 #include "mgmt/redis/gateway/gateway.h"
 
 #define HOSTED_PREFIX  "hosted:"
 #define SERVICE_BYTES  (sizeof(HOSTED_PREFIX) + HOSTED_NAME_BYTES)
 #define SWITCH_MASTER  "+switch-master"
+#define NO_MASTER      "ERR No such master with that name"
 #define NAME_BYTES_MAX 256u /* of a service name that a connection remembers */
 
 /* ---- addresses and names ---- */
@@ -118,12 +120,27 @@ static bool may_find_hosted(const struct connection *c, const struct owner_entry
 
 /* ---- commands ---- */
 
-static void describe(struct reply *reply, struct text name, const struct address *a)
+struct field {
+	const char *name;
+	struct text value;
+};
+
+static void reply_fields(struct reply *reply, const struct field *fields, size_t count)
 {
-	const struct {
-		const char *name;
-		struct text value;
-	} fields[] = {
+	reply_map(reply, count);
+	for (size_t i = 0; i < count; i++) {
+		reply_string(reply, fields[i].name);
+		reply_bulk(reply, fields[i].value);
+	}
+}
+
+static void describe(struct request *r, struct text name, const struct address *a)
+{
+	struct sentinel_peers peers;
+	uint8_t digits[TEXT_INTEGER_BYTES];
+
+	sentinel_peers_read(r->connection, &peers);
+	const struct field fields[] = {
 		{ "name", name },
 		{ "ip", a->host },
 		{ "port", a->port },
@@ -131,19 +148,15 @@ static void describe(struct reply *reply, struct text name, const struct address
 		{ "role-reported", text_of("master") },
 		{ "config-epoch", text_of("0") },
 		{ "num-slaves", text_of("0") },
-		{ "num-other-sentinels", text_of("0") },
+		{ "num-other-sentinels", text_of_integer(peers.count, digits) },
 		{ "quorum", text_of("1") },
 	};
 
-	reply_map(reply, ARRAY_LEN(fields));
-	for (size_t i = 0; i < ARRAY_LEN(fields); i++) {
-		reply_string(reply, fields[i].name);
-		reply_bulk(reply, fields[i].value);
-	}
+	reply_fields(&r->reply, fields, ARRAY_LEN(fields));
 }
 
 /* Replies with the master of a service, or with none if `a` is NULL. */
-typedef void reply_function(struct reply *reply, struct text name, const struct address *a);
+typedef void reply_function(struct request *r, struct text name, const struct address *a);
 
 struct lookup {
 	struct bus_waiter waiter;
@@ -188,7 +201,7 @@ static void name_gateway(struct request *r, reply_function *reply)
 		request_finish(r, OUTCOME_OK);
 		return;
 	}
-	reply(&r->reply, r->argv[2], &a);
+	reply(r, r->argv[2], &a);
 	c->label[CONNECTION_SERVICE].bytes = 0;
 	if (r->argv[2].bytes <= NAME_BYTES_MAX)
 		buffer_add(&c->label[CONNECTION_SERVICE], r->argv[2]);
@@ -205,7 +218,7 @@ static void claimed(struct bus_waiter *w, enum outcome outcome)
 		name_gateway(r, l.reply);
 		return;
 	}
-	l.reply(&r->reply, r->argv[2], NULL);
+	l.reply(r, r->argv[2], NULL);
 	request_finish(r, OUTCOME_OK);
 }
 
@@ -230,7 +243,7 @@ static void refreshed(struct bus_waiter *w, enum outcome outcome)
 
 	if (is_found)
 		address_of_owner(r->connection, &e->owner, &a);
-	l.reply(&r->reply, service, is_found ? &a : NULL);
+	l.reply(r, service, is_found ? &a : NULL);
 	request_finish(r, outcome);
 }
 
@@ -242,21 +255,21 @@ static void look_up(struct request *r, reply_function *reply)
 	} else if (may_find_gateway(r->connection)) {
 		name_gateway(r, reply);
 	} else {
-		reply(&r->reply, r->argv[2], NULL);
+		reply(r, r->argv[2], NULL);
 		request_finish(r, OUTCOME_OK);
 	}
 }
 
-static void reply_address(struct reply *reply, struct text name, const struct address *a)
+static void reply_address(struct request *r, struct text name, const struct address *a)
 {
 	(void)name;
 	if (!a) {
-		reply_null_array(reply);
+		reply_null_array(&r->reply);
 		return;
 	}
-	reply_array(reply, 2);
-	reply_bulk(reply, a->host);
-	reply_bulk(reply, a->port);
+	reply_array(&r->reply, 2);
+	reply_bulk(&r->reply, a->host);
+	reply_bulk(&r->reply, a->port);
 }
 
 void sentinel_address(struct request *r)
@@ -264,17 +277,38 @@ void sentinel_address(struct request *r)
 	look_up(r, reply_address);
 }
 
-static void reply_master(struct reply *reply, struct text name, const struct address *a)
+static void reply_master(struct request *r, struct text name, const struct address *a)
 {
 	if (a)
-		describe(reply, name, a);
+		describe(r, name, a);
 	else
-		reply_error(reply, "ERR No such master with that name");
+		reply_error(&r->reply, NO_MASTER);
 }
 
 void sentinel_master(struct request *r)
 {
 	look_up(r, reply_master);
+}
+
+/* A gateway that looks a name up reaches its cluster, and needs no other gateway to fail over. */
+static void reply_quorum(struct request *r, struct text name, const struct address *a)
+{
+	struct sentinel_peers peers;
+
+	(void)name;
+	sentinel_peers_read(r->connection, &peers);
+	if (a)
+		buffer_printf(&r->reply.out,
+			      "+OK %u usable Sentinels. Quorum and failover authorization can be "
+			      "reached\r\n",
+			      peers.count + 1);
+	else
+		reply_error(&r->reply, NO_MASTER);
+}
+
+void sentinel_quorum(struct request *r)
+{
+	look_up(r, reply_quorum);
 }
 
 static void reply_masters(struct request *r)
@@ -296,14 +330,14 @@ static void reply_masters(struct request *r)
 			count += 1u + !is_of_gateway(r->gateway, text_of(entries[i].name));
 	reply_array(&r->reply, count);
 	while (take_name(&names, &name))
-		describe(&r->reply, name, &a);
+		describe(r, name, &a);
 	for (const struct owner_entry *e = entries; e < entries + HOSTED_MAX; e++) {
 		if (!e->is_known || !may_find_hosted(c, e))
 			continue;
 		address_of_owner(c, &e->owner, &a);
-		describe(&r->reply, service_of(e, service), &a);
+		describe(r, service_of(e, service), &a);
 		if (!is_of_gateway(r->gateway, text_of(e->name)))
-			describe(&r->reply, text_of(e->name), &a);
+			describe(r, text_of(e->name), &a);
 	}
 }
 
@@ -327,6 +361,26 @@ void sentinel_masters(struct request *r)
 	owners_follow(&r->gateway->owners);
 	reply_masters(r);
 	request_finish(r, OUTCOME_OK);
+}
+
+void sentinel_others(struct request *r)
+{
+	struct sentinel_peers peers;
+	uint8_t digits[TEXT_INTEGER_BYTES];
+
+	sentinel_peers_read(r->connection, &peers);
+	reply_array(&r->reply, peers.count);
+	for (const struct sentinel_peer *p = peers.peer; p < peers.peer + peers.count; p++) {
+		const struct field fields[] = {
+			{ "name", text_of(p->id) },
+			{ "ip", text_of(p->host) },
+			{ "port", text_of_integer(p->port, digits) },
+			{ "runid", text_of(p->id) },
+			{ "flags", text_of("sentinel") },
+		};
+
+		reply_fields(&r->reply, fields, ARRAY_LEN(fields));
+	}
 }
 
 void sentinel_none(struct request *r)

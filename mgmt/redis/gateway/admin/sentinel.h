@@ -21,7 +21,8 @@
 void sentinel_init(struct gateway *g);
 void sentinel_free(struct gateway *g);
 
-request_function sentinel_address, sentinel_master, sentinel_masters, sentinel_none;
+request_function sentinel_address, sentinel_master, sentinel_masters, sentinel_quorum,
+	sentinel_others, sentinel_none;
 
 /* Return true for the channels and patterns that Sentinel clients subscribe to. Any user may. */
 bool sentinel_is_event(struct text name);

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "mgmt/redis/gateway/admin/slots.h"
 
+#include <stdio.h>
+
 #include "mgmt/redis/gateway/admin/slot_map.h"
 #include "mgmt/redis/gateway/gateway.h"
 
@@ -26,6 +28,20 @@ static bool is_master(const struct slot_map *m, const struct slot_server *s)
 static struct slot_server own_server(const struct slot_map *m)
 {
 	return slot_map_server(m, m->own_share, (uint32_t)m->table.own);
+}
+
+bool slots_find_master(const struct connection *c, struct announce *ret_master)
+{
+	struct slot_map m;
+
+	if (!slots_is_cluster(c) || !slot_map_read(c, &m) || m.master[m.own_share] == m.table.own)
+		return false;
+	const struct slot_server master = slot_map_server(&m, m.own_share, m.master[m.own_share]);
+
+	*ret_master = (struct announce) { .port = master.port };
+	snprintf(ret_master->host, sizeof(ret_master->host), "%.*s", (int)GATEWAY_HOST_BYTES,
+		 master.host);
+	return true;
 }
 
 static void reply_range(struct reply *out, const struct slot_map *m, uint32_t share)

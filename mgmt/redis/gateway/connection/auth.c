@@ -49,6 +49,7 @@ void auth_hello(struct request *r)
 	struct connection *c = r->connection;
 	struct reply *reply = &r->reply;
 	int64_t protocol = c->resp3 ? 3 : 2;
+	struct announce master;
 
 	if (r->argc > 1 && !text_integer(r->argv[1], &protocol))
 		reply_error(reply, "ERR Protocol version is not an integer or out of range");
@@ -69,7 +70,7 @@ void auth_hello(struct request *r)
 	reply_string(reply, "mode");
 	reply_string(reply, slots_is_cluster(c) ? "cluster" : "standalone");
 	reply_string(reply, "role");
-	reply_string(reply, "master");
+	reply_string(reply, slots_find_master(c, &master) ? "replica" : "master");
 	reply_string(reply, "modules");
 	reply_array(reply, 0);
 }
