@@ -11,8 +11,10 @@ from typing import Any, Generic, TypeVar
 from . import _messages as m
 from . import _native, txn
 from ._bridge import BaseClient, Bridge, abandoned, lapse_pauses, when_collected
+from ._denial import explain
 from ._errors import BUSY, CLOSED, CONFLICT, NOT_FOUND, NOT_SERVING, OK, ClosedError, error_for
-from ._types import (AnyLease, Data, Duration, Entry, Event, Leader, LeaseInfo, TxnResult, Version)
+from ._types import (AnyLease, Data, Duration, Entry, Event, Leader, LeaseInfo, TxnResult, Value,
+                     Version)
 from .txn import Comparison, Operation
 
 T = TypeVar("T")
@@ -43,7 +45,7 @@ class _LoopBridge(Bridge):
     def _complete(self, tag: int, response: bytes) -> None:
         call = self._calls.pop(tag, None)
         if call and not call[0].done():
-            call[0].set_result(response)
+            call[0].set_result(explain(response, call[1]))
 
     def start(self, request: bytes, tag: int = 0) -> asyncio.Future[bytes]:
         """A request with a given tag is submitted immediately, and so precedes close_stream()."""
@@ -129,7 +131,7 @@ class _Channel:
             else:
                 self._withdraw()
             if not self._closed:
-                return response
+                return explain(response, request)
             self._withdraw()
             return m.failure(NOT_FOUND)
         except BaseException:
@@ -164,7 +166,7 @@ class AsyncStream(Generic[T]):
 
     def __init__(self, client: AsyncClient, request: bytes,
                  convert: Callable[[m.Message], T]) -> None:
-        self._channel, self._convert = _Channel(client), convert
+        self._channel, self._request, self._convert = _Channel(client), request, convert
         self._items: collections.deque[T] = collections.deque()
         self._opened = self._channel.bridge.start(request, self._channel.tag)
         self._consumed = b""
@@ -175,7 +177,7 @@ class AsyncStream(Generic[T]):
             raise StopAsyncIteration
         while not self._items:
             m.decode(await asyncio.shield(self._opened))
-            response = await self._channel.peek(timeout)
+            response = explain(await self._channel.peek(timeout), self._request)
             if not response:
                 raise TimeoutError(f"no item arrived within {timeout} seconds")
             if m.status_of(response) == NOT_FOUND:
@@ -194,7 +196,12 @@ class AsyncStream(Generic[T]):
         return self
 
     async def __anext__(self) -> T:
-        return await self.next()
+        try:
+            return await self.next()
+        except ClosedError:
+            if self._channel.bridge.ends_quietly(self._request):
+                raise StopAsyncIteration from None
+            raise
 
     async def __aenter__(self: S) -> S:
         return self
@@ -352,11 +359,11 @@ class AsyncClient(BaseClient[_LoopBridge]):
         request = txn._encode_reads(keys)
         return m.decode_txn(await self._call(request)).results if request else []
 
-    async def put(self, key: Data, value: Data, *, ttl: Duration | None = None,
+    async def put(self, key: Data, value: Value, *, ttl: Duration | None = None,
                   lease: AnyLease | None = None) -> Version:
         return m.decode(await self._call(m.encode_put(key, value, ttl, lease))).version
 
-    async def compare_and_set(self, key: Data, expected: Version | Data | None, value: Data, *,
+    async def compare_and_set(self, key: Data, expected: Version | Value | None, value: Value, *,
                               ttl: Duration | None = None,
                               lease: AnyLease | None = None) -> Version | None:
         request = m.encode_put(key, value, ttl, lease, m.encode_condition(expected))
@@ -365,7 +372,7 @@ class AsyncClient(BaseClient[_LoopBridge]):
     async def delete(self, key: Data) -> bool:
         return m.decode_changed(await self._call(m.encode(m.DELETE, key)))
 
-    async def compare_and_delete(self, key: Data, expected: Version | Data) -> bool:
+    async def compare_and_delete(self, key: Data, expected: Version | Value) -> bool:
         request = m.encode(m.DELETE, key, parts=m.encode_condition(expected))
         return m.decode_changed(await self._call(request))
 

@@ -12,10 +12,12 @@ from typing import Generic, TypeVar
 from . import _messages as m
 from . import _native, txn
 from ._bridge import BaseClient, Bridge, abandoned, lapse_pauses, when_collected
+from ._denial import explain
 from ._errors import (BUSY, CLOSED, CONFLICT, NOT_FOUND, NOT_SERVING, OK, ClosedError,
                       ConnectError, error_for)
 from ._threads import waiter_for
-from ._types import (AnyLease, Data, Duration, Entry, Event, Leader, LeaseInfo, TxnResult, Version)
+from ._types import (AnyLease, Data, Duration, Entry, Event, Leader, LeaseInfo, TxnResult, Value,
+                     Version)
 from .txn import Comparison, Operation
 
 T = TypeVar("T")
@@ -35,7 +37,7 @@ class _Call:
         self._latch.acquire()
 
     def complete(self, response: bytes) -> None:
-        self.response = response
+        self.response = explain(response, self.request)
         self._latch.release()
 
     def wait(self, timeout: float | None = None) -> bytes:
@@ -157,7 +159,7 @@ class _Channel:
             else:
                 self._withdraw()
             if not self._closed:
-                return response
+                return explain(response, request)
             self._withdraw()
             return m.failure(NOT_FOUND)
         except BaseException:
@@ -191,7 +193,7 @@ class Stream(Generic[T]):
     """An iterator and a context manager. One thread iterates, and any thread may close it."""
 
     def __init__(self, client: Client, request: bytes, convert: Callable[[m.Message], T]) -> None:
-        self._channel, self._convert = _Channel(client), convert
+        self._channel, self._request, self._convert = _Channel(client), request, convert
         self._items: collections.deque[T] = collections.deque()
         self._channel.open(request)
 
@@ -201,7 +203,7 @@ class Stream(Generic[T]):
         if not self._channel.abandon.alive:
             raise StopIteration
         if not self._items:
-            response = self._channel.peek(timeout)
+            response = explain(self._channel.peek(timeout), self._request)
             if not response:
                 raise TimeoutError(f"no item arrived within {timeout} seconds")
             if m.status_of(response) == NOT_FOUND:
@@ -218,7 +220,12 @@ class Stream(Generic[T]):
         return self
 
     def __next__(self) -> T:
-        return self.next()
+        try:
+            return self.next()
+        except ClosedError:
+            if self._channel.bridge.ends_quietly(self._request):
+                raise StopIteration from None
+            raise
 
     def __enter__(self: S) -> S:
         return self
@@ -379,12 +386,12 @@ class Client(BaseClient[_ThreadBridge]):
         request = txn._encode_reads(keys)
         return m.decode_txn(self._call(request)).results if request else []
 
-    def put(self, key: Data, value: Data, *, ttl: Duration | None = None,
+    def put(self, key: Data, value: Value, *, ttl: Duration | None = None,
             lease: AnyLease | None = None) -> Version:
         """Writes the value, and replaces any TTL or lease of the key."""
         return m.decode(self._call(m.encode_put(key, value, ttl, lease))).version
 
-    def compare_and_set(self, key: Data, expected: Version | Data | None, value: Data, *,
+    def compare_and_set(self, key: Data, expected: Version | Value | None, value: Value, *,
                         ttl: Duration | None = None,
                         lease: AnyLease | None = None) -> Version | None:
         """Like put(), if the key has the expected version or value or, for None, does not exist.
@@ -396,7 +403,7 @@ class Client(BaseClient[_ThreadBridge]):
         """Returns whether the key existed."""
         return m.decode_changed(self._call(m.encode(m.DELETE, key)))
 
-    def compare_and_delete(self, key: Data, expected: Version | Data) -> bool:
+    def compare_and_delete(self, key: Data, expected: Version | Value) -> bool:
         """Deletes the key and returns True if it has the expected version or value."""
         request = m.encode(m.DELETE, key, parts=m.encode_condition(expected))
         return m.decode_changed(self._call(request))

@@ -88,6 +88,11 @@ class Bridge:
         """Returns whether new calls need another bridge."""
         return self.pid != os.getpid()
 
+    def ends_quietly(self, request: bytes) -> bool:
+        """Returns whether closing the client just ends a loop over this stream. A scan must fail
+        instead, because its result would look complete."""
+        return m.kind_of(request) in (m.WATCH, m.OBSERVE) and self.pid == os.getpid()
+
     def submit(self, requests: bytes) -> None:
         if self.pid != os.getpid():
             raise error_for(CLOSED)

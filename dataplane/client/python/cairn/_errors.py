@@ -2,7 +2,7 @@
 """The exceptions, and the statuses of libcairn that raise them."""
 from __future__ import annotations
 
-OK, NOT_FOUND, CONFLICT, BUSY, NOT_SERVING, TOO_LARGE, UNKNOWN = 0, 1, 2, 3, 5, 6, 8
+OK, NOT_FOUND, CONFLICT, BUSY, NOT_SERVING, TOO_LARGE, DENIED, UNKNOWN = 0, 1, 2, 3, 5, 6, 7, 8
 CLOSED = 0xffff  # the client was closed; not a status of libcairn
 
 
@@ -62,6 +62,7 @@ class ConflictError(Error):
     """The cluster was recovered or created again during a scan or watch."""
 
 
+CHECK_CREDENTIAL = "check the credential file (CAIRN_KEY) and its prefixes"
 _UNKNOWN = "the outcome is unknown: the update may have taken effect, or may do so later"
 _STATUSES: dict[int, tuple[type[Error], str]] = {
     NOT_FOUND: (LeaseEndedError, "the lease has ended or never existed; grant a new one"),
@@ -72,7 +73,7 @@ _STATUSES: dict[int, tuple[type[Error], str]] = {
                                    "and `cairnctl status`"),
     TOO_LARGE: (TooLargeError, "a size limit or the path MTU is exceeded; the limits are 512 bytes "
                                "per key, 1 MiB per value, and 1,024 keys per transaction or lease"),
-    7: (DeniedError, "permission denied; check the credential file (CAIRN_KEY) and its prefixes"),
+    DENIED: (DeniedError, f"permission denied; {CHECK_CREDENTIAL}"),
     UNKNOWN: (UnknownOutcomeError, _UNKNOWN),
     10: (IncrementError, "the value is not a 64-bit decimal integer"),
     11: (IncrementError, "the sum would overflow a signed 64-bit integer"),

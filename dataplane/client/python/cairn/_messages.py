@@ -10,7 +10,7 @@ from typing import NamedTuple
 
 from ._errors import (CONFLICT, NOT_FOUND, OK, TOO_LARGE, BadRequestError, TooLargeError, error_for)
 from ._types import (AnyLease, Data, Duration, Entry, Event, EventType, Leader, LeaseInfo,
-                     TxnResult, Version)
+                     TxnResult, Value, Version)
 
 (GET, PUT, DELETE, INCR, EXPIRE, TTL, TXN, COUNT, GRANT, RENEW, REVOKE, INSPECT, LEASES,
  LEADER) = range(1, 15)
@@ -65,10 +65,12 @@ def lease_id(lease: AnyLease) -> int:
     return number
 
 
-def encode(kind: int, key: Data = b"", value: Data = b"", *, code: int = 0,
+def encode(kind: int, key: Data = b"", value: Value = b"", *, code: int = 0,
            version: Version = ABSENT, number: int = 0, ttl_ns: int = 0, lease: int = 0,
            stream: int = 0, parts: list[bytes] | None = None) -> bytes:
     key = to_bytes(key, "key", KEY_BYTES_MAX)
+    if isinstance(value, int) and not isinstance(value, bool):
+        value = b"%d" % value
     value = to_bytes(value, "value", VALUE_BYTES_MAX)
     rest = bytes(TAG.size).join([b"", *parts]) if parts else b""
     size = _HEADER_BYTES + len(key) + len(value) + len(rest)
@@ -83,7 +85,7 @@ def encode(kind: int, key: Data = b"", value: Data = b"", *, code: int = 0,
                               f"{version!r} is not a valid version") from None
 
 
-def encode_put(key: Data, value: Data, ttl: Duration | None, lease: AnyLease | None,
+def encode_put(key: Data, value: Value, ttl: Duration | None, lease: AnyLease | None,
                parts: list[bytes] | None = None) -> bytes:
     if ttl is not None and lease is not None:
         raise BadRequestError("a key cannot have both a TTL and a lease; pass only one of them")
@@ -91,7 +93,7 @@ def encode_put(key: Data, value: Data, ttl: Duration | None, lease: AnyLease | N
                   lease=0 if lease is None else lease_id(lease), parts=parts)
 
 
-def encode_condition(expected: Version | Data | None) -> list[bytes]:
+def encode_condition(expected: Version | Value | None) -> list[bytes]:
     if expected is None or isinstance(expected, Version):
         return [encode(IF_VERSION, version=expected or ABSENT)]
     return [encode(IF_VALUE, value=expected)]
@@ -137,7 +139,7 @@ class Message(NamedTuple):
     end: int
 
 
-def _decode_at(data: bytes, at: int) -> Message:
+def decode_at(data: bytes, at: int) -> Message:
     (size, kind, status, key_bytes, value_bytes, count, node, incarnation, number, ttl_ns, lease,
      _, _) = _AFTER_TAG.unpack_from(data, at + TAG.size)
     key_at = at + _HEADER_BYTES
@@ -154,18 +156,23 @@ def status_of(response: bytes) -> int:
 
 def decode(response: bytes) -> Message:
     """Raises the response's error, if it has one."""
-    message = _decode_at(response, 0)
+    message = decode_at(response, 0)
     if message.status != OK:
         raise error_for(message.status, message.value.decode(errors="replace"))
     return message
 
 
-def decode_parts(response: bytes) -> Iterator[Message]:
-    at = decode(response).parts_at
-    while at < len(response):
-        part = _decode_at(response, at)
+def parts_of(data: bytes) -> Iterator[Message]:
+    at = decode_at(data, 0).parts_at
+    while at < len(data):
+        part = decode_at(data, at)
         at = part.end
         yield part
+
+
+def decode_parts(response: bytes) -> Iterator[Message]:
+    decode(response)
+    return parts_of(response)
 
 
 def decode_value(response: bytes) -> bytes | None:

@@ -19,6 +19,7 @@ class HasLeaseId(Protocol):
 
 
 Data = Union[bytes, bytearray, memoryview, str]
+Value = Union[Data, int]  # an int is stored in decimal, as by incr()
 Duration = Union[float, timedelta]
 AnyLease = Union[int, HasLeaseId]
 
@@ -61,10 +62,18 @@ class Entry:
 
 
 class EventType(enum.Enum):
+    """Each type also equals its name, such as "PUT"."""
+
     PUT = 2
     DELETE = 3
     SYNCED = 64  # the events so far cover all writes before the watch, or before Watch.sync()
     STALLED = 65  # no node has served the watch for the client's timeout, so events may be late
+
+    def __eq__(self, other: object) -> bool:
+        return self.name == other if isinstance(other, str) else self is other
+
+    def __hash__(self) -> int:
+        return hash(self.name)
 
 
 @dataclass(frozen=True)

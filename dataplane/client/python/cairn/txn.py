@@ -13,7 +13,7 @@ from typing import Literal
 
 from . import _messages as m
 from ._errors import BadRequestError
-from ._types import AnyLease, Data, Duration, Version
+from ._types import AnyLease, Data, Duration, Value, Version
 
 Relation = Literal["==", "!=", "<", "<=", ">", ">="]
 _RELATIONS = ["==", "!=", "<", "<=", ">", ">="]  # in the order of enum cairn_relation
@@ -68,7 +68,7 @@ def if_absent(key: Data) -> Comparison:
     return if_version(key, "==", m.ABSENT)
 
 
-def if_value(key: Data, relation: Relation, value: Data) -> Comparison:
+def if_value(key: Data, relation: Relation, value: Value) -> Comparison:
     """Compares bytes. It never holds for a missing key."""
     return Comparison(m.encode(m.IF_VALUE, key, value, code=_code(relation)))
 
@@ -82,7 +82,7 @@ def get(key: Data) -> Operation:
     return Operation(m.encode(m.GET, key))
 
 
-def put(key: Data, value: Data, *, ttl: Duration | None = None,
+def put(key: Data, value: Value, *, ttl: Duration | None = None,
         lease: AnyLease | None = None) -> Operation:
     """A transaction can attach keys to only one lease."""
     return Operation(m.encode_put(key, value, ttl, lease))

@@ -228,13 +228,36 @@ class Operations(Shared):
         self.assertTrue(not second.held and await done(second.wait_lost(WAIT)))
         self.assertTrue(await done(first.acquire(WAIT)))
 
+    async def test_fenced_write(self):
+        c, k = self.c, self.k
+        lock = c.lock(k + "/lock")
+        await done(lock.acquire())
+        for token, succeeds in (lock.token, True), (lock.token - 1, False):
+            result = await done(c.txn([txn.if_number(k, "<=", token)], [txn.put(k, token)]))
+            self.assertEqual(result.succeeded, succeeds)
+        self.assertTrue(await done(c.compare_and_set(k, lock.token, -7)))
+        self.assertEqual(await done(c.get(k)), b"-7")
+        await done(lock.release())
+
+    async def test_event_types_equal_their_names(self):
+        self.assertTrue(EventType.PUT == "PUT" != EventType.DELETE != EventType.PUT)
+        self.assertEqual({"PUT": 1}[EventType.PUT], 1)
+
+    async def test_close_ends_a_watch_but_fails_a_scan(self):
+        watch, scan = self.c.watch(self.k), self.c.scan(self.k)
+        await done(watch.next(WAIT))
+        await done(self.c.close())
+        self.assertEqual(await drain(watch), [])
+        await self.fails(cairn.ClosedError, "closed", drain, scan)
+
     async def test_bad_input(self):
         c, k = self.c, self.k
         await self.fails(cairn.BadRequestError, "empty key", c.get, "")
         await self.fails(cairn.TooLargeError, "513 bytes", c.get, "k" * 513)
         await self.fails(cairn.TooLargeError, "1048577 bytes", c.put, k, LARGE + b"!")
         await self.fails(cairn.TooLargeError, "1,024 keys", c.get_many, map(str, range(1025)))
-        await self.fails(TypeError, "not int", c.put, k, 1)
+        await self.fails(TypeError, "not int", c.put, 1, "v")
+        await self.fails(TypeError, "not bool", c.put, k, True)
         await self.fails(TypeError, "list of keys", c.get_many, k)
         await self.fails(TypeError, "Comparison", c.txn, [txn.delete(k)])
         await self.fails(ValueError, "ttl=0", c.put, k, "v", ttl=0)
@@ -324,6 +347,17 @@ class Blocking(Operations, unittest.IsolatedAsyncioTestCase):
         program = f"import cairn; assert cairn.Client().lock({self.k!r}, ttl=1000).acquire()"
         subprocess.run([sys.executable, "-c", program], check=True)
         self.assertTrue(self.c.lock(self.k).acquire(WAIT))
+
+    def test_exit_ends_watches_quietly(self):
+        program = f"""
+import atexit, threading
+thread = threading.Thread(target=lambda: list(watch), daemon=True)
+atexit.register(thread.join)  # runs after the package has closed the client
+import cairn
+watch = cairn.Client().watch({self.k!r})
+thread.start()"""
+        ended = subprocess.run([sys.executable, "-c", program], capture_output=True, check=True)
+        self.assertEqual(ended.stderr, b"")
 
     def test_errors_name_local_limits(self):
         limits = resource.getrlimit(resource.RLIMIT_NOFILE)
@@ -491,9 +525,16 @@ class Faults(Shared):
         for reader in readers:
             self.assertEqual([e.value for e in await drain(reader.scan("public/"))][:1], [b"v"])
             self.assertIsNone(await done(reader.leader("public/name")))
-            await self.fails(cairn.DeniedError, "CAIRN_KEY", reader.put, "public/key", "w")
-            await self.fails(cairn.DeniedError, "CAIRN_KEY", reader.lock("public/name").acquire)
-            await self.fails(cairn.DeniedError, "CAIRN_KEY", reader.watch("private").next)
+            for text, *call in (
+                    ("needs write permission for the key b'public/key'.*CAIRN_KEY",
+                     reader.put, "public/key", "w"),
+                    ("read and write .* b'a'", reader.compare_and_set, "a", "old", "new"),
+                    ("read .* b'a', write .* b'b'", reader.txn, [txn.if_exists("a")],
+                     [txn.delete("b")]),
+                    ("read and write .* b'public/name'", reader.lock("public/name").acquire),
+                    ("read permission for the prefix b'p'", drain, reader.scan("p")),
+                    ("read permission for the key b'private'", reader.watch("private").next)):
+                await self.fails(cairn.DeniedError, text, *call)
 
 
 if "TEST_FAULTS" in os.environ:
