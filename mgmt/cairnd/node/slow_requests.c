@@ -21,8 +21,8 @@ static void note_delays(struct slow_requests *s, const struct api_view *view)
 {
 	uint64_t second = view->now_ns / NSEC_PER_SEC;
 	struct delays *d = &s->delays[second % SLOW_REQUESTS_SECONDS];
-	const struct control_status *status = view->service;
 	struct cluster_look look = api_look(view);
+	const struct control_status *status = look.service;
 
 	if (d->second != second)
 		*d = (struct delays) { .second = second };
