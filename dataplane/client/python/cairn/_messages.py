@@ -32,7 +32,7 @@ _AFTER_TAG = struct.Struct("=IHHIIQIIqQQQQ")
 _HEADER_BYTES = TAG.size + _AFTER_TAG.size
 
 
-def to_bytes(data: Data, what: str, limit: int) -> bytes:
+def to_bytes(data: Value, what: str, limit: int) -> bytes:
     if isinstance(data, str):
         data = data.encode()
     elif isinstance(data, (bytearray, memoryview)):

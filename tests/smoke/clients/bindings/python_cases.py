@@ -469,13 +469,15 @@ class Faults(Shared):
         c, k, hasty = self.c, self.k, self.connect(timeout=1)
         lock, watch = c.lock(k, ttl=2), hasty.watch(k + "/watched")
         await done(watch.next(WAIT))
-        await done(hasty.put(k, "before"))
         await done(lock.acquire())
         lease = await done(c.lease(2))
+        await done(hasty.put(k, "before"))
         with paused_cluster():
+            # After a second of idleness, libcairn sends no update until a node has responded.
+            await self.fails((cairn.UnknownOutcomeError, cairn.NotServingError), "unknown|in time",
+                             hasty.put, k, "during")
             self.assertTrue(await done(lease.wait_lapsed(WAIT)))
             self.assertFalse(lease.remaining or await done(lease.wait_ended(0)))
-            await self.fails(cairn.UnknownOutcomeError, "unknown", hasty.put, k, "during")
             await self.fails(cairn.NotServingError, "in time", hasty.get, k)
             await self.fails(cairn.NotServingError, "in time", hasty.lock(k).acquire, 0)
             await self.fails(cairn.NotServingError, "in time", hasty.lease)
