@@ -322,9 +322,13 @@ static const struct ctl_command commands[] = {
 	 .is_offline = metrics_is_offline},
 	{"bench report", "", "Measure the cluster and its hardware, and write a report",
 	 "Qualifies each node, measures the floor of network and disk, and raises the load\n"
-	 "until reads and writes saturate. This takes a few minutes and slows down other\n"
-	 "clients. It uses only temporary keys, and the report contains no secrets.",
+	 "until reads and writes saturate. Then measures one node's Redis gateway. This\n"
+	 "takes a few minutes and slows down other clients. It uses only temporary keys,\n"
+	 "and the report contains no secrets.",
 	 options_bench_report, bench_report, 0, 0, .effect = CTL_HERE},
+	{"bench gateway", "", "Load this machine's Redis gateway for bench report",
+	 "Its options and output are not a stable interface.",
+	 options_bench_gateway, bench_gateway, 0, 0, .effect = CTL_CHANGES, .traits = CTL_HIDDEN},
 	{"bench load", "", "Generate one machine's share of the load for bench report",
 	 "Its options and output are not a stable interface.",
 	 options_bench_load, bench_load, 0, 0, .effect = CTL_CHANGES,

@@ -82,6 +82,7 @@ static const struct ctl_option options_app_create[] = {
 };
 static const struct ctl_option options_redis[] = {
 	{"password-file", "FILE", "password for acl setuser or --hosted; - is standard input", 0},
+	{"db", "N", "select this Redis database first (default 0)", 0},
 	{"hosted", "NAME", "use this hosted database instead of the gateway", 0},
 	{"user", "NAME", "--hosted: log in as this user", 0},
 	{"cacert", "PEM", "--hosted: use TLS, and trust these CA certificates", 0},
@@ -114,6 +115,7 @@ static const struct ctl_option options_top[] = {
 static const struct ctl_option options_trace[] = {
 	OPTION_DIR, OPTION_SOCKET, OPTION_HOSTS,
 	{"key", "KEY", "trace only requests for this key", 0},
+	{"db", "N", "KEY is a Redis key in this database of the gateway", 0},
 	{"slower-than", "TIME", "trace only requests that take at least TIME, e.g. 5ms", 0},
 	{"for", "TIME", "trace duration, at most 1h (default 10s)", 0},
 	{"count", "N", "show the N slowest requests, 1 to 100 (default 3)", 0},
@@ -450,6 +452,7 @@ static const struct ctl_option options_backup[] = {
 static const struct ctl_option options_restore[] = {
 	OPTIONS_NODES,
 	{"prefix", "PREFIX", "restore only the keys with this prefix; repeatable", 0},
+	{"db", "N", "restore only this Redis database, 1 to 15, or --prefix in it", 0},
 	{"hosted", "NAME", "restore only this hosted database; repeatable", 0},
 	OPTION_UNTIL,
 	{"dry-run", NULL, "list what would be added, overwritten or kept", 0},

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The options of `bench report` and its hidden step. Only the command table includes this file. */
+/* The options of `bench report` and its hidden steps. Only the command table includes this file. */
 #ifndef CAIRN_MGMT_CAIRNCTL_OPTIONS_BENCH_H
 #define CAIRN_MGMT_CAIRNCTL_OPTIONS_BENCH_H
 
@@ -19,6 +19,18 @@ static const struct ctl_option options_bench_report[] = {
 	{"to", "N", "highest rate (default: until the cluster saturates)", 0},
 	{"yes", NULL, "do not ask before loading a cluster that is in use", 'y'},
 	OPTION_HOSTS, OPTION_DIR, {0},
+};
+
+static const struct ctl_option options_bench_gateway[] = {
+	{"op", "fill|set|get", "write each key once, or measure SET or GET", 0},
+	{"prefix", "P", "prefix of the keys, which are not deleted", 0},
+	{"connections", "N", "number of connections (default 1)", 0},
+	{"pipeline", "N", "commands in flight on each connection (default 1)", 0},
+	{"keys", "N", "number of keys (default 1)", 0},
+	{"value", "SIZE", "value size (default 64)", 0},
+	{"secs", "N", "seconds of measurement (default 1)", 0},
+	{"rate", "N", "highest rate, in commands per second (default: unlimited)", 0},
+	OPTION_DIR, OPTION_SOCKET, {0},
 };
 
 #define OPTION_PASSED(name) {name, "VALUE", "as for cairn-bench run", 0}

@@ -13,10 +13,12 @@
 
 #include "mgmt/cairnctl/hosted/connect.h"
 #include "mgmt/cli/ask.h"
+#include "mgmt/cli/pool.h"
 #include "mgmt/cli/user.h"
 #include "mgmt/common/error_id.h"
 #include "mgmt/kv/kv_print.h"
 #include "mgmt/os/saved_text.h"
+#include "mgmt/redis/data/call.h"
 
 #define TIMEOUT_S	    600 /* FLUSHALL can take minutes */
 #define DEPTH_MAX	    16u
@@ -263,6 +265,21 @@ int redis_request(struct redis_gateway *g, const char *const *words, json_t **re
 	return rc;
 }
 
+int redis_read_db(const struct ctl_call *call, uint64_t min, uint8_t *ret_db)
+{
+	uint64_t db = 0;
+	int rc = args_number(call, "db", (struct ctl_range) { min, CALL_DATABASES - 1 }, &db);
+
+	*ret_db = (uint8_t)db;
+	return rc;
+}
+
+static int select_db(struct redis_gateway *server, uint8_t db)
+{
+	return redis_request(server, (const char *[]) { "SELECT", pool_text("%u", db), NULL },
+			     NULL);
+}
+
 int redis_run(const struct ctl_call *call)
 {
 	struct answer a = { .prints = call->format != CTL_JSON };
@@ -270,8 +287,11 @@ int redis_run(const struct ctl_call *call)
 	char password[REDIS_PASSWORD_BYTES] = "";
 	bool is_hosted = args_option(call, "hosted") != NULL;
 	int rc = connect_check_options(call);
+	uint8_t db = 0;
 
 	signal(SIGPIPE, SIG_IGN);
+	if (!rc)
+		rc = redis_read_db(call, 0, &db);
 	if (!rc)
 		rc = check_password_option(call);
 	if (!rc)
@@ -284,6 +304,10 @@ int redis_run(const struct ctl_call *call)
 	a.in = server.stream;
 	if (!a.in)
 		output_no_memory();
+	if (db != 0 && (rc = select_db(&server, db)) != CTL_EXIT_OK) {
+		redis_close_gateway(&server);
+		return rc;
+	}
 	send_command(a.in, call->argument, call->argument_count, is_hosted ? "" : password);
 	explicit_bzero(password, sizeof(password));
 	json_t *reply = read_reply(&a, 0);

@@ -26,6 +26,9 @@ void redis_close_gateway(struct redis_gateway *g);
  */
 int redis_request(struct redis_gateway *g, const char *const *words, json_t **ret_reply);
 
+/* Reads --db, which must be at least `min`. Without it, *ret_db is 0. */
+int redis_read_db(const struct ctl_call *call, uint64_t min, uint8_t *ret_db);
+
 /* Fills `password` from --password-file, or leaves it unchanged if that option is absent. */
 int redis_read_password(const struct ctl_call *call, char password[REDIS_PASSWORD_BYTES]);
 

@@ -37,7 +37,8 @@ EXEMPT = {
         "cluster init", "node register", "node lock", "node configure",
         "backups run", "remote", "provision", "keys new", "record-deletion"),
     "every run and every restore uses it": ("cluster create", "cluster destroy"),
-    "it saturates the machine": ("bench report", "bench load", "bench run", "bench sweep"),
+    "it saturates the machine": (
+        "bench report", "bench gateway", "bench load", "bench run", "bench sweep"),
     "it runs until it is interrupted; the application makes the same calls": (
         "kv watch", "lease keep-alive"),
 }

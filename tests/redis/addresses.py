@@ -315,6 +315,8 @@ def partial_setting(site):
     def masters():
         return {entry[2][0] for entry in ask_cluster_port("cluster", "slots")}
     until(lambda: len(masters()) == 3, 60, "every gateway is the master of a share")
+    until(lambda: len(ask(GATEWAY, "sentinel", "sentinels", "mymaster") or ()) == 2, 60,
+          "the gateway lists the other two as sentinels")
     site.set(f"redis.address={GATEWAY}")
     site.lab.ctl("config", "unset", "redis.cluster_port", code=0)
 
@@ -463,7 +465,8 @@ def pause(site):
 
 
 CASES = (refusals, guest, faults, idle_clients, woken_clients, foreign, silent_link,
-         suppressed_arp, partial_setting, rollback, two_holders, read_only, hosted, full, many_routes)
+         suppressed_arp, partial_setting, rollback, two_holders, read_only, hosted, full,
+         many_routes)
 
 
 def test(build, names):

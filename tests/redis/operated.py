@@ -8,6 +8,7 @@ import socket
 import ssl
 import subprocess
 import sys
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 sys.path.insert(1, str(Path(__file__).resolve().parents[1]))
@@ -40,6 +41,38 @@ def supervised(lab):
     os.kill(lab.pid("cairn-redis", 0), signal.SIGKILL)
     until(lambda: answers(lab.redis(0), "get", "k") == b"2", 60, "it is started again")
     until(lambda: warns(lab, "CAIRN-0141"), 30, "health tells of its death")
+
+
+def databases(lab):
+    """The commands of cairnctl that take a Redis key select its database."""
+    def keys(db):
+        return sorted(lab.ctl("redis", "--db", db, "keys", "*", code=0).out.split())
+
+    for db, key in (3, "a:1"), (3, "b:1"), (4, "a:1"):
+        lab.ctl("redis", "--db", db, "set", key, db, code=0)
+    expect(keys(3) == ["a:1", "b:1"] and "a:1" not in keys(0), "the keys are in their database")
+    lab.ctl("redis", "--db", 16, "ping", code=2)
+
+    restore = "backups", "restore", lab.path("backup"), "--missing"
+    lab.ctl("backups", "export", restore[2], code=0)
+    for db in 3, 4:
+        lab.ctl("redis", "--db", db, "flushdb", code=0)
+    lab.ctl(*restore, "--db", 3, "--prefix", "a:", code=0)
+    expect(keys(3) == ["a:1"], "only the prefix is restored")
+    lab.ctl(*restore, "--db", 3, code=0)
+    expect(keys(3) == ["a:1", "b:1"] and not keys(4), "only the database is restored")
+    lab.error("CAIRN-0653", 3, *restore, "--db", 5)
+    lab.error("CAIRN-0653", 2, *restore, "--db", 3, "--hosted", "jobs")
+    lab.ctl(*restore, "--db", 0, code=2)
+
+    lab.ctl("trace", "--db", 3, code=2)
+    with Client(lab.redis(0)) as c, ThreadPoolExecutor() as pool:
+        traced = pool.submit(lab.ctl, "trace", "--db", 3, "--key", "n", "--for", "1s",
+                             "--count", 100, "-o", "json", code=0)
+        while not traced.done():
+            c.many([("select", 3), ("set", "n", 1), ("select", 4), ("set", "n", 1)])
+    seen = {request["key"] for request in traced.result().json()["requests"]}
+    expect(seen == {".redis/3/n"}, seen)
 
 
 def public(lab):
@@ -129,6 +162,7 @@ def test(build, _):
     with Lab(build) as lab:
         lab.up_patient("--wal-bytes", "32MiB")
         supervised(lab)
+        databases(lab)
         public(lab)
         tls(lab)
     with Lab(build) as lab:

@@ -13,6 +13,7 @@ int bench_run(const struct ctl_call *call);
 int bench_sweep(const struct ctl_call *call);
 int bench_load(const struct ctl_call *call);
 
+int bench_gateway(const struct ctl_call *call);
 int bench_report(const struct ctl_call *call);
 
 #endif

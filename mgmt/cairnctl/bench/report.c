@@ -302,12 +302,17 @@ static int undo(const struct report *r, const char *const *words)
 			   c.errors);
 }
 
+static int delete_keys(const struct report *r)
+{
+	return undo(r, (const char *[]) { "kv", "del", "--prefix", r->name, "--yes", NULL });
+}
+
 static int clean_up(const struct report *r)
 {
 	int revoked = r->may_have_credential
 			      ? undo(r, (const char *[]) { "client", "remove", r->name, NULL })
 			      : CTL_EXIT_OK;
-	int deleted = undo(r, (const char *[]) { "kv", "del", "--prefix", r->name, "--yes", NULL });
+	int deleted = delete_keys(r);
 
 	return revoked ? revoked : deleted;
 }
@@ -342,6 +347,10 @@ static int measure(struct report *r)
 	report_qualify(r); /* even after a failure, which the findings may explain */
 	rc = rc ? rc : report_sweep(r, "get");
 	rc = rc ? rc : report_sweep(r, "put");
+	if (report_has_gateway(r)) {
+		rc = rc ? rc : delete_keys(r);
+		rc = rc ? rc : report_measure_gateway(r);
+	}
 	json_object_set_new(r->result, "complete", json_boolean(rc == CTL_EXIT_OK));
 	return rc;
 }

@@ -40,6 +40,12 @@ static const struct field load_fields[] = {
 	{ "cpu_wait_percent", "CPU wait (%)" }, { "mbit_s", "Mbit/s" },
 	{ "link_percent", "Link use (%)" }, { "dropped_percent", "Dropped frames (%)" }, { 0 },
 };
+static const struct field gateway_fields[] = {
+	{ "op", "Command" }, { "connections", "Connections" }, { "pipeline", "Pipeline" },
+	{ "completed_s", "Completed/s" }, { "p50_us", "p50 (&micro;s)" },
+	{ "p99_us", "p99 (&micro;s)" }, { "failed", "Failed" }, { "saturation", "Saturation" },
+	{ 0 },
+};
 static const struct field floor_fields[] = {
 	{ "node", "Node" }, { "rtt_us", "Heartbeat round trip (&micro;s)" },
 	{ "flush_p50_us", "Flush p50 (&micro;s)" }, { "flush_p99_us", "Flush p99 (&micro;s)" },
@@ -239,6 +245,19 @@ static void write_sweep(FILE *out, const json_t *sweep, uint32_t colour)
 	write_rows(out, "figures", load_fields, json_object_get(last, "nodes"));
 }
 
+static void write_gateway(FILE *out, const json_t *gateway)
+{
+	if (!gateway)
+		return;
+	fprintf(out,
+		"<h2>Redis gateway</h2>\n<p>One thread on node %.0f loaded that node's gateway "
+		"through a UNIX socket, so the figures exclude the client's network and TLS. Each "
+		"connection sent its next commands after the last reply, up to the highest rate "
+		"that was allowed.</p>\n",
+		report_number(gateway, "node"));
+	write_rows(out, "figures", gateway_fields, json_object_get(gateway, "loads"));
+}
+
 static void write_floor(FILE *out, const json_t *result)
 {
 	const json_t *floor = json_object_get(result, "floor"),
@@ -320,6 +339,7 @@ const char *report_html(const json_t *result)
 	write_summary(out, result);
 	for (uint32_t i = 0; i < json_array_size(sweeps); i++)
 		write_sweep(out, json_array_get(sweeps, i), i % CHART_COLOURS);
+	write_gateway(out, json_object_get(result, "gateway"));
 	write_floor(out, result);
 	fputs("<h2>Hardware and settings</h2>\n", out);
 	write_columns(out, node_fields, json_object_get(result, "nodes"));

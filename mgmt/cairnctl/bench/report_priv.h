@@ -71,6 +71,11 @@ int report_measure_lone(struct report *r);
 /* Appends to "sweeps". `op` is get or put. The completed steps remain after a failure. */
 int report_sweep(struct report *r, const char *op);
 
+bool report_has_gateway(const struct report *r);
+
+/* Adds "gateway". It writes as many keys again, with the same prefix. */
+int report_measure_gateway(struct report *r);
+
 /* Returns a self-contained page. Any part of the result may be missing. */
 const char *report_html(const json_t *result);
 

@@ -8,12 +8,14 @@
 #include <time.h>
 
 #include "mgmt/cairnctl/monitoring/status.h"
+#include "mgmt/cairnctl/redis.h"
 #include "mgmt/cli/ask.h"
 #include "mgmt/cli/http_client.h"
 #include "mgmt/cli/members.h"
 #include "mgmt/common/error_id.h"
 #include "mgmt/common/terminal_text.h"
 #include "mgmt/os/clock.h"
+#include "mgmt/redis/store/layout.h"
 #include "mgmt/telemetry/display.h"
 #include "mgmt/telemetry/spans.h"
 #include "mgmt/telemetry/timeline.h"
@@ -35,9 +37,33 @@ struct trace {
 
 /* ---- capture --------------------------------------------------------------------------------- */
 
+/* Finds the name in the cluster of --key, which is empty without that option. */
+static int read_key(const struct ctl_call *call, uint8_t buf[LAYOUT_NAME_BYTES],
+		    struct text *ret_name)
+{
+	const char *text = args_option(call, "key");
+	struct key key = { .text = text_of(text ? text : "") };
+	int rc = redis_read_db(call, 0, &key.db);
+
+	*ret_name = key.text;
+	if (rc)
+		return rc;
+	if (args_option(call, "db") && !text)
+		return output_fail(CTL_EXIT_USAGE, ERROR_REDIS_USAGE, "pass both, or omit --db",
+				   "--db needs --key");
+	if (args_option(call, "db"))
+		*ret_name = layout_name(key, buf);
+	else if (text && (key.text.bytes == 0 || key.text.bytes > KEY_BYTES_MAX))
+		return output_fail(CTL_EXIT_USAGE, ERROR_TOO_LARGE, NULL,
+				   "--key is %zu bytes long; keys must be 1 to %u bytes",
+				   key.text.bytes, KEY_BYTES_MAX);
+	return CTL_EXIT_OK;
+}
+
 static int read_options(const struct ctl_call *call, uint64_t *for_ns, char path[PATH_BYTES])
 {
-	const char *key = args_option(call, "key");
+	uint8_t buf[LAYOUT_NAME_BYTES];
+	struct text key = { 0 };
 	uint64_t slower_ns = 0;
 	int n, rc = args_duration(call, "for",
 				  (struct ctl_range) { NSEC_PER_MSEC, DURATION_MAX_NS }, for_ns);
@@ -45,17 +71,15 @@ static int read_options(const struct ctl_call *call, uint64_t *for_ns, char path
 	if (!rc)
 		rc = args_duration(call, "slower-than", (struct ctl_range) { 0, DURATION_MAX_NS },
 				   &slower_ns);
+	if (!rc)
+		rc = read_key(call, buf, &key);
 	if (rc)
 		return rc;
-	if (key && (*key == '\0' || strlen(key) > KEY_BYTES_MAX))
-		return output_fail(CTL_EXIT_USAGE, ERROR_TOO_LARGE, NULL,
-				   "--key is %zu bytes long; keys must be 1 to %u bytes",
-				   strlen(key), KEY_BYTES_MAX);
 	n = snprintf(path, PATH_BYTES, CTL_PATH_TRACE "?for_ms=%" PRIu64 "&slower_us=%" PRIu64 "%s",
 		     *for_ns / NSEC_PER_MSEC + MARGIN_MS, slower_ns / NSEC_PER_USEC,
-		     key ? "&key=" : "");
-	for (; key && *key; key++)
-		n += snprintf(path + n, PATH_BYTES - (size_t)n, "%02x", (unsigned char)*key);
+		     key.bytes > 0 ? "&key=" : "");
+	for (size_t i = 0; i < key.bytes; i++)
+		n += snprintf(path + n, PATH_BYTES - (size_t)n, "%02x", key.data[i]);
 	return CTL_EXIT_OK;
 }
 

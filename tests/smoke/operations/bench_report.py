@@ -47,6 +47,10 @@ def unused(lab):
            result["lone"]["put"]["p50_us"] > 0, result)
     expect([s["op"] for s in result["sweeps"]] == ["get", "put"], result)
     expect(all(s["bottleneck"]["text"] in page for s in result["sweeps"]), page)
+    loads = result["gateway"]["loads"]
+    expect([load["op"] for load in loads] == ["get"] * 3 + ["set"] * 3, loads)
+    expect(all(0 < load["completed_s"] < 500 and load["p50_us"] for load in loads), loads)
+    expect(not any(load["failed"] for load in loads[:3]) and "Redis gateway" in page, loads)
     expect(page.count("<svg") == 2 and state(lab) == ("", []), "two charts, and no keys")
 
 

@@ -30,7 +30,7 @@ LOOK = {"lease show", "lease list", "locks", "elect show", "log list", "log info
 CHANGE = {"lease grant", "lease renew", "lease keep-alive", "lease revoke",
           "log append", "log trim", "log repair", "log delete",
           "hosted create", "hosted set", "hosted handover", "hosted snapshot", "hosted delete",
-          "bench load", "bench run", "bench sweep",
+          "bench gateway", "bench load", "bench run", "bench sweep",
           "cluster restart", "cluster resume", "node lock",
           "config set", "config unset", "config apply", "node configure",
           "cluster copies", "cluster open", "node register", "node promote", "node drain",

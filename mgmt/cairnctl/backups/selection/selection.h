@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The options --prefix and --hosted of a restore, which a workstation applies before it sends. */
+/* A restore's --prefix, --db and --hosted, which a workstation applies before it sends. */
 #ifndef CAIRN_MGMT_CAIRNCTL_BACKUPS_SELECTION_SELECTION_H
 #define CAIRN_MGMT_CAIRNCTL_BACKUPS_SELECTION_SELECTION_H
 
