@@ -193,9 +193,13 @@ static int queue_pairs_open(struct port *port, struct netdev_error *error)
 					   "cannot set up %s: %s (%s)", port->text,
 					   rte_strerror(-r), netdev_log_last(said));
 	}
+	/* For a filter, virtio enables its spare queues. A socket can only receive there. */
+	uint16_t senders = xdp ? netdev_ethtool_transmit_queues(port->device.name) : UINT16_MAX;
+
 	/* The workers have read it by the time a port is opened again. */
 	if (port->device_queues == 0)
-		port->device_queues = (uint16_t)min_u64(port->pair_count, port->queue_count);
+		port->device_queues =
+			(uint16_t)min_u64(min_u64(port->pair_count, senders), port->queue_count);
 	if (port->pair_count < port->device_queues)
 		return netdev_fail(error, -EIO, "%s has fewer queues than before", port->text);
 	return xdp ? netdev_xdp_start(port, error) : 0;

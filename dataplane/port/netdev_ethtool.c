@@ -111,16 +111,25 @@ bool netdev_ethtool_strips_tags(const char *name)
 	return call(name, &flags) == 0 && (flags.data & ETH_FLAG_RXVLAN);
 }
 
-static bool has_lower_interface(const char *name)
+static size_t count_in_sysfs(const char *name, const char *prefix)
 {
 	char pattern[64];
 	glob_t found;
 
-	snprintf(pattern, sizeof(pattern), "/sys/class/net/%.15s/lower_*", name);
+	snprintf(pattern, sizeof(pattern), "/sys/class/net/%.15s/%s*", name, prefix);
 	if (glob(pattern, 0, NULL, &found) != 0)
-		return false;
+		return 0;
+	size_t count = found.gl_pathc;
+
 	globfree(&found);
-	return true;
+	return count;
+}
+
+uint16_t netdev_ethtool_transmit_queues(const char *name)
+{
+	size_t count = count_in_sysfs(name, "queues/tx-");
+
+	return count != 0 ? (uint16_t)min_u64(count, UINT16_MAX) : UINT16_MAX;
 }
 
 /* Linux drops a frame that an XDP program redirects to a socket of another device or queue. */
@@ -131,7 +140,8 @@ int netdev_ethtool_check_xdp(const char *name, struct netdev_error *error)
 	if (call(name, &info) < 0)
 		return 0;
 	bool is_bond = strcmp(info.driver, "bonding") == 0 || strcmp(info.driver, "team") == 0;
-	bool is_accelerated = strcmp(info.driver, "hv_netvsc") == 0 && has_lower_interface(name);
+	bool is_accelerated =
+		strcmp(info.driver, "hv_netvsc") == 0 && count_in_sysfs(name, "lower_") != 0;
 
 	if (!is_bond && !is_accelerated)
 		return 0;

@@ -26,4 +26,7 @@ bool netdev_ethtool_strips_tags(const char *name);
 /* Returns -ENOTSUP with *error set if AF_XDP sockets on this interface would receive nothing. */
 int netdev_ethtool_check_xdp(const char *name, struct netdev_error *error);
 
+/* Returns the number of queues through which a socket can send, or UINT16_MAX if it is unknown. */
+uint16_t netdev_ethtool_transmit_queues(const char *name);
+
 #endif

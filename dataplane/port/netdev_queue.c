@@ -180,7 +180,7 @@ static uint16_t queue_pairs_receive(struct netdev *dev, struct rte_mbuf **frames
 		const struct queue_pair *pair = &port->pair[dev->turn];
 
 		n += rte_eth_rx_burst(pair->device, pair->queue, frames + n, max - n);
-		dev->turn += port->queue_count;
+		dev->turn += port->device_queues;
 		if (dev->turn >= port->pair_count)
 			dev->turn = dev->index;
 	} while (n < max && dev->turn != first);

@@ -54,10 +54,10 @@ static int join(const struct port *port, const int *fd, uint16_t worker)
 {
 	int all = fd[worker];
 
-	if (worker + port->queue_count >= port->pair_count)
+	if (worker + port->device_queues >= port->pair_count)
 		return all;
 	all = epoll_create1(EPOLL_CLOEXEC);
-	for (uint16_t i = worker; all >= 0 && i < port->pair_count; i += port->queue_count) {
+	for (uint16_t i = worker; all >= 0 && i < port->pair_count; i += port->device_queues) {
 		struct epoll_event event = { .events = EPOLLIN };
 
 		if (epoll_ctl(all, EPOLL_CTL_ADD, fd[i], &event) != 0) {

@@ -149,7 +149,7 @@ class Network:
         return "\n".join(lines)
 
     def has_two_queues(self):
-        """Only virtio has more kernel queues than CPUs. The arm64 guest lacks ethtool."""
+        """Only virtio has more kernel queues than CPUs. On arm64, the second stays spare."""
         case = self.case
         return (case.architecture, case.device, case.workers) == ("amd64", "xdp-virtio", "2")
 
