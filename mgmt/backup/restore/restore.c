@@ -43,6 +43,7 @@ struct restore {
 	struct restore_leases leases;
 	struct restore_logs logs;
 	struct restore_space space;
+	struct cairn_sum earlier; /* what a direct load or an interrupted restore has written */
 	uint64_t log_keys; /* restored, and not counted in `restored` */
 	bool chain_ended;  /* only the leases remain */
 	struct backup_progress progress;
@@ -440,6 +441,8 @@ static int check_cluster(struct restore *re)
 		rc = restore_count_logs(&re->pipe, &sum.keys);
 	if (rc)
 		return rc;
+	if (sum.keys > 0 && re->options->missing && cairn_unrestored(re->pipe.target.client))
+		re->earlier = sum;
 	if (sum.keys > 0)
 		redis_users_read(&re->users, re->pipe.target.client);
 	re->force = sum.keys > 0 && re->options->force;
@@ -534,8 +537,13 @@ static int conclude(struct restore *re)
 
 static int verdict(struct restore *re)
 {
+	const uint64_t bytes = re->earlier.key_bytes + re->earlier.value_bytes + re->bytes;
+
 	feedback_note(re->feedback, "%" PRIu64 " keys restored, %" PRIu64 " MiB",
-		      re->restored + re->log_keys, (re->bytes + (1 << 19)) >> 20);
+		      re->earlier.keys + re->restored + re->log_keys, (bytes + (1 << 19)) >> 20);
+	if (re->earlier.keys)
+		feedback_note(re->feedback, "%" PRIu64 " of them were written by an earlier step",
+			      re->earlier.keys);
 	if (re->expired)
 		feedback_note(re->feedback, "%" PRIu64 " keys have expired and were skipped",
 			      re->expired);

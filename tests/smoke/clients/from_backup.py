@@ -6,6 +6,7 @@ leaves no log, and a backup that may not fit is restored by the running cluster.
 import glob
 import os
 import random
+import re
 import subprocess
 import sys
 import time
@@ -71,14 +72,16 @@ def check_data(lab, wanted):
 
 
 def restore(lab, source, *options):
-    """Return the number of keys that the running cluster has restored."""
-    result = lab.up("--from-backup", source, *options)
-    return int(result.err.split(" keys restored")[0].split()[-1])
+    """Return the total number of restored keys, and those that the running cluster wrote."""
+    report = lab.up("--from-backup", source, *options).err
+    total = int(re.search(r"(\d+) keys restored", report)[1])
+    return total, total - sum(map(int, re.findall(r"(\d+) of them were written", report)))
 
 
 def check_direct(lab, wanted, last_token, lease):
-    online = restore(lab, lab.path("chain"), "--nodes", 4, "--witnesses", 1, "--shards", 3,
-                     "--workers", 2, *SMALL, "--value-bytes", "64MiB")
+    total, online = restore(lab, lab.path("chain"), "--nodes", 4, "--witnesses", 1, "--shards", 3,
+                            "--workers", 2, *SMALL, "--value-bytes", "64MiB")
+    expect(len(wanted) <= total < len(wanted) + 10, f"{total} of {len(wanted)} keys are reported")
     expect(online < 10, f"only the lease and the log need the cluster, not {online} keys")
     check_data(lab, wanted)
     expect(token(lab) > last_token, "fencing tokens increase")
@@ -125,7 +128,7 @@ def test(build, _args):
         check_direct(lab, wanted, last_token, lease)
         check_truncated(lab)
         end(lab)
-        online = restore(lab, lab.path("chain", "old"), "--nodes", 1, "--value-bytes", "4MiB")
+        _, online = restore(lab, lab.path("chain", "old"), "--nodes", 1, "--value-bytes", "4MiB")
         expect(online == len(export(lab)) == 3000, f"a small store has admitted {online} keys")
         end(lab)
 
