@@ -3,7 +3,8 @@
 # dataplane adds the real network port and the polling threads.
 
 dataplane_core_sources = files(
-  'background.c', 'base/tapping.c', 'rx/gather.c', 'shards/fetch_queue.c', 'telemetry/loop.c',
+  'background.c', 'base/metering.c', 'base/tapping.c',
+  'rx/gather.c', 'shards/fetch_queue.c', 'telemetry/loop.c',
   'large/copy_space.c', 'large/exclusive.c', 'large/fetch.c', 'large/from_client.c', 'large/local_body.c',
   'large/pushed.c', 'large/raft_hold.c',
   'large/serve.c', 'large/spliced.c', 'large/transfer.c', 'large/transfer_queue.c',

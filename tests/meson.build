@@ -215,6 +215,7 @@ unit_tests = [
       '../dataplane/port/hugepage.c')},
   {'name': 'confirm', 'deps': replication_dep},
   {'name': 'latency', 'deps': worker_deps, 'rigs': ['worker', 'worker_client']},
+  {'name': 'metering', 'deps': worker_deps, 'rigs': ['worker', 'worker_client']},
   {'name': 'latency_verdict', 'deps': replication_dep,
     'sources': files('../mgmt/cairnctl/monitoring/latency_verdict.c')},
   {'name': 'control', 'deps': [dataplane_core_dep, dependency('threads')]},

@@ -8,6 +8,7 @@
 
 #include "dataplane/base/config.h"
 #include "dataplane/telemetry/sampler.h"
+#include "dataplane/telemetry/usage.h"
 
 struct base {
 	uint64_t now_ns; /* time of this poll iteration; monotonic */
@@ -32,6 +33,7 @@ struct base {
 	} tap;
 	struct worker_stats count; /* published during housekeeping */
 	struct worker_extra extra; /* likewise */
+	struct usage usage;
 };
 
 /* Returns the current time on the clock that other processes use to read telemetry. */

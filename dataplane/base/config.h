@@ -4,6 +4,7 @@
 #define CAIRN_DATAPLANE_BASE_CONFIG_H
 
 #include "dataplane/port/bundle.h"
+#include "dataplane/telemetry/activity.h"
 #include "dataplane/telemetry/control.h"
 #include "dataplane/telemetry/gossip.h"
 #include "dataplane/telemetry/latency.h"
@@ -115,6 +116,8 @@ struct worker_config {
 	/* Latency histograms per write stage and per operation. Set both or neither. */
 	struct latency_worker *latency;
 	struct latency_ops *latency_ops;
+	/* Counters by user, initially zero; or NULL. */
+	struct activity_slot *activity;
 	struct worker_extra *extra; /* where to publish these statistics, or NULL */
 	_Atomic uint64_t *extent; /* receives wal_extent before a write is acknowledged, or NULL */
 	struct tap_ring *tap;	  /* this worker's ring, or NULL */

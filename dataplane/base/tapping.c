@@ -2,6 +2,7 @@
 /* Writes frames and log events to the worker's tap (tap.h). Runs only while the tap is enabled. */
 #include "dataplane/base/base.h"
 
+#include "dataplane/auth/guard.h"
 #include "replication/replica_inspect.h"
 
 static void count(_Atomic uint64_t *counter)
@@ -22,11 +23,37 @@ static bool is_wanted(const struct base *b, uint8_t kind)
 	return b->tap.want == TAP_ALL && (kind == WIRE_PEER || kind == WIRE_RAFT);
 }
 
+static struct tap_client client_of(const struct base *b, const struct frame_info *info)
+{
+	const struct usage_session *s = NULL;
+	struct wire_header h;
+
+	if (wire_header_parse(info->payload, info->payload_bytes, &h) == WIRE_OK &&
+	    (h.kind == WIRE_REQUEST || h.kind == WIRE_REPLY))
+		s = usage_find_session(&b->usage, h.shard, h.session);
+	return s ? (struct tap_client) { s->user, s->role } : (struct tap_client) { 0 };
+}
+
+static void put_name(struct base *b, const struct tap_record *frame)
+{
+	const struct keyring_identity *identity =
+		b->guard && b->guard->keys && frame->client.user != TAP_LOCAL
+			? keyring_find(b->guard->keys, frame->client.user)
+			: NULL;
+	struct tap_record r = { .at_ns = frame->at_ns, .value = frame->value, .kind = TAP_NAME };
+
+	if (!identity)
+		return;
+	r.bytes = strnlen(identity->credential.name, KEYRING_NAME_BYTES) & 0xfff;
+	(void)tap_put(b->config.tap, &r, identity->credential.name);
+}
+
 void tapping_frames(struct base *b, enum tap_kind kind, const struct netdev_buf *bufs,
 		    uint32_t frames)
 {
 	struct tap_ring *ring = b->config.tap;
 	uint64_t now_ns = frames != 0 ? base_shown_ns(b) : 0;
+	uint16_t named = TAP_ANONYMOUS;
 
 	for (uint32_t i = 0; i < frames; i++) {
 		struct frame_info info;
@@ -40,6 +67,11 @@ void tapping_frames(struct base *b, enum tap_kind kind, const struct netdev_buf 
 		r.ip = other->ip;
 		r.port = other->port;
 		r.bytes = info.payload_bytes & 0xfff;
+		r.client = client_of(b, &info);
+		if (kind == TAP_RX && r.client.user != TAP_ANONYMOUS && r.client.user != named) {
+			named = r.client.user;
+			put_name(b, &r);
+		}
 		taken = tap_put(ring, &r, info.payload);
 		if (info.payload[WIRE_KIND_AT] == WIRE_REQUEST)
 			count(taken ? &ring->taken : &ring->missed);

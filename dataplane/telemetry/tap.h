@@ -31,11 +31,24 @@ enum tap_kind {
 	TAP_SUBMITTED, /* value: last sequence submitted to the disk */
 	TAP_DURABLE,   /* value: last durable sequence */
 	TAP_GAP,       /* records were dropped before this one */
+	TAP_NAME,      /* data: the name of client.user; precedes that user's requests in a burst */
+};
+
+#define TAP_ANONYMOUS 0u
+#define TAP_LOCAL     0xffffu /* the node's local credential */
+
+/* The owner of a frame's session, or zeros. */
+struct tap_client {
+	uint16_t user; /* one of the above, or the principal of a named client */
+	uint8_t role;  /* enum wire_role */
 };
 
 struct tap_record {
 	uint64_t at_ns; /* CLOCK_MONOTONIC */
-	uint64_t value;
+	union {
+		uint64_t value;
+		struct tap_client client; /* TAP_RX, TAP_TX and TAP_NAME */
+	};
 	uint32_t ip;
 	uint16_t port;
 	uint16_t bytes : 12; /* length of the data that follows */

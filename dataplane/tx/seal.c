@@ -244,6 +244,14 @@ void seal_housekeep(struct tx *tx)
 
 /* ---- named clients --------------------------------------------------------------------------- */
 
+const struct credential *seal_credential(struct tx *tx, const struct action *reply)
+{
+	const struct inbound *in =
+		tx->base->guard ? channel_of(tx->base->guard, reply->client.mac) : NULL;
+
+	return in ? &in->identity->credential : NULL;
+}
+
 void seal_allow_fetch(struct tx *tx, const struct action *reply)
 {
 	const struct inbound *in = channel_of(tx->base->guard, reply->client.mac);

@@ -26,6 +26,9 @@ static inline bool seal_is_handle(const uint8_t mac[6])
 uint64_t seal_size(const struct worker_config *config, const struct superblock *sb);
 void seal_init(struct tx *tx, void *mem);
 
+/* Returns the credential of the client that a reply goes to, or NULL if it has none. */
+const struct credential *seal_credential(struct tx *tx, const struct action *reply);
+
 /* The remaining functions require base.guard. This one adopts new keys and starts handshakes. */
 void seal_housekeep(struct tx *tx);
 

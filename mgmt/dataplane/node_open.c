@@ -410,6 +410,7 @@ static void service_settings(const struct node_worker *w, struct worker_config *
 	ret->latency = &node->latency->worker[w->index];
 	ret->latency_ops = &node->latency->ops[w->index];
 	ret->extra = &node->region->extra[w->index].stats;
+	ret->activity = node->activity ? &node->activity->slot[w->index] : NULL;
 	ret->tap = node->tap ? &node->tap->ring[w->index] : NULL;
 }
 

@@ -83,6 +83,7 @@ struct node {
 	struct gossip_region *gossip;
 	struct pulse_region *pulses; /* may be NULL */
 	struct verify_region *verify;
+	struct activity_region *activity;
 	struct tap_region *tap;
 	struct view_board *board;
 	struct node_keys *keys; /* both NULL without a key file */

@@ -11,6 +11,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "mgmt/common/activity_file.h"
 #include "mgmt/common/ctl_proto.h"
 #include "mgmt/common/liveness.h"
 #include "mgmt/common/pulse_file.h"
@@ -189,6 +190,16 @@ static int tap_create(struct node *node, struct problem *p)
 	return rc < 0 ? region_problem(p, path, rc) : 0;
 }
 
+/* The mapping lasts until the process exits. */
+static int activity_create(struct node *node, struct problem *p)
+{
+	char path[CONFIG_PATH_BYTES + 32];
+
+	config_runtime_path(node->config, ACTIVITY_FILE_DATAPLANE, path);
+	node->activity = activity_file_create(path, node->worker_count);
+	return node->activity ? 0 : region_problem(p, path, -errno);
+}
+
 int node_regions_create(struct node *node, struct problem *p)
 {
 	int rc = stats_create(node, p);
@@ -197,6 +208,8 @@ int node_regions_create(struct node *node, struct problem *p)
 		rc = control_create(node, p);
 	if (rc == 0)
 		rc = latency_create(node, p);
+	if (rc == 0)
+		rc = activity_create(node, p);
 	if (rc == 0)
 		rc = gossip_create(node, p);
 	if (rc == 0)

@@ -90,6 +90,7 @@ static bool create_client(struct node_resolver *r)
 		.server_count = sb->node + 1u,
 		.servers_unused = (uint16_t)((1u << sb->node) - 1),
 		.shard_count = sb->shard_count,
+		.role = WIRE_ROLE_SERVICE,
 	};
 	void *memory = malloc(client_core_size(&config));
 

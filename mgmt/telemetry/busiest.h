@@ -24,8 +24,9 @@ void busiest_gap(struct busiest *b);
 
 /*
  * Report and reset the counters. Returns a new object, sorted busiest first: {"programs":
- * [{"address", "requests_s", "bytes_s", "oldest_us"}], "keys": [{"hash", "key", "requests_s",
- * "writes_s"}]}.
+ * [{"id", "address", "user", "interface", "requests_s", "bytes_s", "oldest_us"}], "keys":
+ * [{"hash", "key", "user", "interface", "requests_s", "writes_s"}]}. Cairn's own clients share one
+ * row, and their keys are omitted.
  *
  * "key" is a prefix, while "hash" covers the whole key. "bytes_s" counts both directions.
  * "oldest_us" is the age of the oldest observed request in flight. Counts are multiplied by

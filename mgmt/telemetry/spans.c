@@ -5,7 +5,9 @@
 
 #include "dataplane/telemetry/latency.h"
 #include "mgmt/telemetry/display.h"
+#include "mgmt/telemetry/tap_users.h"
 #include "replication/core/crc.h"
+#include "replication/core/database.h"
 #include "replication/core/time_units.h"
 #include "replication/core/wire/list.h"
 #include "replication/replica_inspect.h"
@@ -39,6 +41,8 @@ struct open_span {
 	uint8_t status;
 	uint16_t port, key_bytes;
 	uint32_t ip;
+	struct tap_client client;
+	uint8_t database; /* that the gateway's key belongs to, or DATABASE_NONE */
 	uint64_t session;
 	uint8_t key[DISPLAY_KEY_BYTES];
 };
@@ -66,6 +70,7 @@ struct spans {
 		uint64_t hash, serial;
 	} name[NAME_SETS * WAYS];
 	struct open_span pool[POOL], kept[2 * (SPANS_REQUESTS + SPANS_PARTS)];
+	struct tap_users users;
 };
 
 struct spans *spans_new(const struct packet_owner *owner, const struct spans_filter *filter)
@@ -277,6 +282,24 @@ static void on_retry(struct spans *s, struct open_span *e)
 	step(s, e, SPAN_ASKED_AGAIN, SPAN_NO_PEER);
 }
 
+/* Keeps a key of the gateway under the name that its Redis client uses. */
+static void set_key(struct open_span *e, const struct wire_message *m)
+{
+	uint32_t skipped = 0;
+
+	e->database = DATABASE_NONE;
+	if (m->key_bytes == 0)
+		return;
+	if (e->client.role == WIRE_ROLE_GATEWAY) {
+		skipped = hidden_match(m->key, m->key_bytes, DATABASE_PREFIX "0/");
+		e->database = skipped != 0 ? 0 : (uint8_t)database_of(m->key, m->key_bytes);
+	}
+	if (e->database != 0 && e->database != DATABASE_NONE)
+		skipped = database_prefix_bytes(e->database);
+	e->key_bytes = (uint16_t)(m->key_bytes - skipped);
+	memcpy(e->key, m->key + skipped, min_u32(e->key_bytes, sizeof(e->key)));
+}
+
 static void on_request(struct spans *s, const struct tap_record *r, uint64_t session,
 		       const struct wire_message *m)
 {
@@ -294,9 +317,8 @@ static void on_request(struct spans *s, const struct tap_record *r, uint64_t ses
 	e->ip = r->ip;
 	e->port = r->port;
 	e->session = session;
-	e->key_bytes = m->key_bytes;
-	if (m->key_bytes != 0)
-		memcpy(e->key, m->key, min_u32(m->key_bytes, sizeof(e->key)));
+	e->client = r->client;
+	set_key(e, m);
 	e->span.request_id.request = m->id;
 	step(s, e, SPAN_ASKED, SPAN_NO_PEER);
 	index_span(s, e, BY_REQUEST, session, m->id);
@@ -417,6 +439,7 @@ void spans_add(struct spans *s, const struct spans_source *from, const struct ta
 
 	s->from = *from;
 	s->at_ns = r->at_ns;
+	tap_users_add(&s->users, r);
 	if (r->kind == TAP_LOGGED)
 		on_logged(s, r);
 	else if (r->kind == TAP_SUBMITTED)
@@ -442,7 +465,14 @@ void spans_gap(struct spans *s, uint32_t worker)
 	}
 }
 
-static json_t *request_json(const struct open_span *e, uint64_t unix_ns)
+static const char *interface_name(enum wire_role role)
+{
+	return role == WIRE_ROLE_GATEWAY  ? "gateway"
+	       : role == WIRE_ROLE_HOSTED ? "hosted"
+					  : "libcairn";
+}
+
+static json_t *request_json(const struct spans *s, const struct open_span *e, uint64_t unix_ns)
 {
 	json_t *o = span_json(&e->span);
 
@@ -452,6 +482,11 @@ static json_t *request_json(const struct open_span *e, uint64_t unix_ns)
 					    display_address(e->ip, e->port), "unix_us",
 					    (json_int_t)(unix_ns / NSEC_PER_USEC), "status",
 					    e->done ? status_name((enum status)e->status) : NULL));
+	json_object_update_new(
+		o,
+		json_pack("{s:s, s:s, s:o?}", "user", tap_users_name(&s->users, e->client),
+			  "interface", interface_name((enum wire_role)e->client.role), "database",
+			  e->database == DATABASE_NONE ? NULL : json_sprintf("%u", e->database)));
 	return o;
 }
 
@@ -467,7 +502,8 @@ json_t *spans_report(struct spans *s, uint64_t now_ns, uint64_t unix_ns)
 	for (uint32_t i = 0; i < s->requests.count; i++) {
 		const struct open_span *e = &s->requests.list[i];
 
-		json_array_append_new(requests, request_json(e, unix_ns - (now_ns - e->began_ns)));
+		json_array_append_new(requests,
+				      request_json(s, e, unix_ns - (now_ns - e->began_ns)));
 	}
 	for (uint32_t i = 0; i < s->parts.count; i++)
 		json_array_append_new(parts, span_json(&s->parts.list[i].span));

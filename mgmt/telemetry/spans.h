@@ -40,8 +40,9 @@ void spans_gap(struct spans *s, uint32_t worker);
 
 /*
  * Finish the trace. Returns a new object {"matched": request count, "requests": [..], "parts":
- * [..]}, sorted longest first. Requests also have "op", "key", "program", "unix_us" and "status",
- * which is null if there was no response. unix_ns is the wall-clock time at now_ns.
+ * [..]}, sorted longest first. Requests also have "op", "key", "program", "user", "interface",
+ * "database", which is null except for a Redis key, "unix_us", and "status", which is null if there
+ * was no response. unix_ns is the wall-clock time at now_ns.
  */
 json_t *spans_report(struct spans *s, uint64_t now_ns, uint64_t unix_ns);
 

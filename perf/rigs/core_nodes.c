@@ -152,14 +152,19 @@ static int make_log(const struct core_nodes *c, uint8_t n, struct node_worker *w
 static bool make_regions(struct node *node)
 {
 	size_t verify_bytes = round_up(verify_region_bytes(node->worker_count), THREAD_LINE_BYTES);
+	size_t activity_bytes =
+		sizeof(*node->activity) + node->worker_count * sizeof(*node->activity->slot);
 
 	node->region = aligned_alloc(THREAD_LINE_BYTES, sizeof(*node->region));
 	node->control = aligned_alloc(THREAD_LINE_BYTES, sizeof(*node->control));
 	node->latency = aligned_alloc(THREAD_LINE_BYTES, sizeof(*node->latency));
 	node->board = aligned_alloc(THREAD_LINE_BYTES, sizeof(*node->board));
 	node->verify = aligned_alloc(THREAD_LINE_BYTES, verify_bytes);
-	if (!node->region || !node->control || !node->latency || !node->board || !node->verify)
+	node->activity = aligned_alloc(THREAD_LINE_BYTES, activity_bytes);
+	if (!node->region || !node->control || !node->latency || !node->board || !node->verify ||
+	    !node->activity)
 		return false;
+	memset(node->activity, 0, activity_bytes);
 	memset(node->verify, 0, verify_bytes);
 	memset(node->region, 0, sizeof(*node->region));
 	memset(node->control, 0, sizeof(*node->control));
@@ -315,6 +320,7 @@ void core_nodes_stop(struct core_nodes *c)
 		free(node->latency);
 		free(node->board);
 		free(node->verify);
+		free(node->activity);
 		free(c->of[n]);
 	}
 	memory_ports_close();

@@ -136,6 +136,7 @@ smoke_tests = {
     'capacity': {'timeout': 400},
     'claims': {'timeout': 400},
     'default_spill': {'timeout': 120, 'engines': ['hermes']},
+    'libcairn_users': {'timeout': 400},
     'limits': {'timeout': 120, 'engines': ['hermes']},
     'memory': {'timeout': 300},
     'qualify': {'timeout': 300, 'engines': ['hermes']},

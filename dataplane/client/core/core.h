@@ -87,6 +87,7 @@ struct client_core_config {
 	uint32_t shard_count;	 /* of the cluster; 0: learn it from the first OPENED */
 	uint16_t servers_unused; /* bitmap: servers that no operation may go to by itself */
 	uint8_t release;	 /* to announce, if not RELEASE_UNKNOWN */
+	uint8_t role;		 /* enum wire_role */
 	bool find_peers;	 /* ask the nodes for each other's addresses: client_core_peer */
 	bool merge_reads;	 /* send the GETs of a batch as one request (merge.h) */
 	bool follow_leaders;	 /* start operations with `any` at their shard's Raft leader */

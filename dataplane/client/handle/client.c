@@ -129,11 +129,19 @@ static bool may_find(const struct cairn *c, uint64_t failover_ns)
 	return failover_ns != 0;
 }
 
+static enum wire_role process_role;
+
+void direct_set_role(enum wire_role role)
+{
+	process_role = role;
+}
+
 static int memory_make(struct cairn *c, const struct client_core_config *config)
 {
 	struct client_core_config core = *config;
 	void *memory;
 
+	core.role = (uint8_t)process_role;
 	core.ops_max += CLIENT_POOLS * client_reserved_ops(config->ops_max);
 	memory = malloc(client_core_size(&core));
 	c->slots = calloc(config->ops_max, sizeof(*c->slots));

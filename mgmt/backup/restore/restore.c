@@ -44,8 +44,8 @@ struct restore {
 	struct restore_logs logs;
 	struct restore_space space;
 	struct cairn_sum earlier; /* what a direct load or an interrupted restore has written */
-	uint64_t log_keys; /* restored, and not counted in `restored` */
-	bool chain_ended;  /* only the leases remain */
+	uint64_t log_keys;	  /* restored, and not counted in `restored` */
+	bool chain_ended;	  /* only the leases remain */
 	struct backup_progress progress;
 	uint64_t restored, bytes, newer, large, failed;
 	uint64_t gone;		 /* conflicts in which the key to overwrite had disappeared */

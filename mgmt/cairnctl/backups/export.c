@@ -6,6 +6,7 @@
 #include <signal.h>
 #include <unistd.h>
 
+#include "dataplane/client/handle/direct.h"
 #include "mgmt/backup/file/output.h"
 #include "mgmt/backup/take/backup_take.h"
 #include "mgmt/cairnctl/backups/backups_priv.h"
@@ -131,6 +132,7 @@ int backups_export(const struct ctl_call *call)
 	bool is_snapshot = false;
 	int rc = args_bytes(call, "rate", (struct ctl_range) { 0, 1ull << 40 }, &rate);
 
+	direct_set_role(WIRE_ROLE_SERVICE);
 	if (!rc)
 		rc = kv_pipe_options(&pipe, call);
 	if (!rc)

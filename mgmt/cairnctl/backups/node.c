@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "dataplane/client/handle/direct.h"
 #include "mgmt/cairnctl/backups/backups_priv.h"
 #include "mgmt/cairnctl/provision/step.h"
 #include "mgmt/cli/ask.h"
@@ -133,6 +134,8 @@ int backups_run(const struct ctl_call *call)
 	const json_t *schedule = pool_keep(backup_origin_schedule(config));
 	struct feedback *o = output_feedback();
 	struct backup_origin origin;
+
+	direct_set_role(WIRE_ROLE_SERVICE);
 	int rc = schedule ? backups_open_node(config, &origin)
 			  : output_fail(CTL_EXIT_NOT_FOUND, ERROR_SCHEDULE_UNAVAILABLE,
 					"run cairnctl backups schedule",

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "dataplane/client/handle/direct.h"
 #include "mgmt/cairnctl/backups/backups_priv.h"
 #include "mgmt/cairnctl/backups/selection/selection.h"
 #include "mgmt/cli/ask.h"
@@ -99,6 +100,7 @@ int backups_restore(const struct ctl_call *call)
 	bool may_open = false;
 	int rc = kv_pipe_options(&o.pipe, call);
 
+	direct_set_role(WIRE_ROLE_SERVICE);
 	if (!rc)
 		rc = kv_pipe_connect(&o.pipe, call);
 	if (rc)

@@ -7,6 +7,7 @@
 #include <string.h>
 #include <time.h>
 
+#include "dataplane/telemetry/activity.h"
 #include "mgmt/cairnctl/monitoring/status.h"
 #include "mgmt/cairnctl/redis.h"
 #include "mgmt/cli/ask.h"
@@ -255,9 +256,12 @@ static json_t *request_json(const struct trace *t, const json_t *request, uint8_
 	}
 	timeline_make(at, origin, t->slow, &line);
 	return json_pack(
-		"{s:s, s:s, s:s, s:i, s:I, s:I, s:s?, s:{s:s, s:i, s:o, s:I, s:o}, s:o}", "op",
-		ask_text(request, "op", "?"), "key", ask_text(request, "key", "?"), "program",
-		ask_text(request, "program", "?"), "node", origin, "unix_us",
+		"{s:s, s:s, s:s, s:s?, s:s?, s:s?, s:i, s:I, s:I, s:s?, s:{s:s, s:i, s:o, s:I, "
+		"s:o}, s:o}",
+		"op", ask_text(request, "op", "?"), "key", ask_text(request, "key", "?"), "program",
+		ask_text(request, "program", "?"), "user", ask_text(request, "user", NULL),
+		"interface", ask_text(request, "interface", NULL), "database",
+		ask_text(request, "database", NULL), "node", origin, "unix_us",
 		(json_int_t)ask_number(request, "unix_us"), "us", (json_int_t)span[origin].us,
 		"status", ask_text(request, "status", NULL), "longest", "cause",
 		timeline_cause_name(line.cause), "node", line.node, "other",
@@ -275,21 +279,39 @@ static void put_line(json_t *text)
 	json_decref(text);
 }
 
+/* Returns a new string such as "from shop at 10.0.0.9:4312". An older node reports no user. */
+static json_t *client_text(const json_t *r)
+{
+	const char *interface = ask_text(r, "interface", ""), *user = ask_text(r, "user", "");
+	const char *database = ask_text(r, "database", ""), *address = ask_text(r, "program", "");
+
+	if (strcmp(interface, "gateway") == 0)
+		return json_sprintf("%s%s%sfrom the gateway at %s", *database ? "in database " : "",
+				    database, *database ? " " : "", address);
+	if (strcmp(interface, "hosted") == 0)
+		return json_sprintf("from a hosted database at %s", address);
+	if (!*user || strcmp(user, ACTIVITY_ANONYMOUS) == 0)
+		return json_sprintf("from %s", address);
+	return json_sprintf("from %s at %s", user, address);
+}
+
 static void print_request(const struct trace *t, const json_t *r)
 {
 	const json_t *longest = json_object_get(r, "longest"), *step;
 	time_t seconds = (time_t)(ask_number(r, "unix_us") / USEC_PER_SEC);
 	char time[DISPLAY_BYTES], clock[16] = "";
+	json_t *client = client_text(r);
 	struct tm utc;
 	size_t i;
 
 	if (gmtime_r(&seconds, &utc))
 		strftime(clock, sizeof(clock), "%H:%M:%S", &utc);
-	put_line(json_sprintf("%s.%03uZ %s '%s' from %s: %s after %s", clock,
+	put_line(json_sprintf("%s.%03uZ %s '%s' %s: %s after %s", clock,
 			      (unsigned)(ask_number(r, "unix_us") / USEC_PER_MSEC % MSEC_PER_SEC),
 			      ask_text(r, "op", ""), ask_text(r, "key", ""),
-			      ask_text(r, "program", ""), ask_text(r, "status", "no response"),
+			      json_string_value(client), ask_text(r, "status", "no response"),
 			      display_time(ask_number(r, "us"), time)));
+	json_decref(client);
 	json_array_foreach(json_object_get(r, "steps"), i, step)
 	{
 		put_line(

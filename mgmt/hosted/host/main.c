@@ -3,6 +3,7 @@
 #include <getopt.h>
 #include <stdio.h>
 
+#include "dataplane/client/handle/direct.h"
 #include "mgmt/common/ctl_proto.h"
 #include "mgmt/common/log.h"
 #include "mgmt/common/version.h"
@@ -57,6 +58,7 @@ int main(int argc, char **argv)
 		return CTL_EXIT_USAGE;
 	}
 	log_start("cairn-host");
+	direct_set_role(WIRE_ROLE_HOSTED);
 	log_queue_hold();
 	if (config_load(file, &config, &problem) < 0) {
 		log_problem(LOG_LEVEL_ERROR, "start_failed", &problem);

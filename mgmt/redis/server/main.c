@@ -10,6 +10,7 @@
 #include <getopt.h>
 #include <stdio.h>
 
+#include "dataplane/client/handle/direct.h"
 #include "mgmt/common/ctl_proto.h"
 #include "mgmt/common/log.h"
 #include "mgmt/common/version.h"
@@ -66,6 +67,7 @@ int main(int argc, char **argv)
 	if (!file || optind != argc)
 		return usage(stderr, CTL_EXIT_USAGE);
 	log_start("cairn-redis");
+	direct_set_role(WIRE_ROLE_GATEWAY);
 	log_queue_hold();
 	if (config_load(file, &config, &problem) < 0) {
 		log_problem(LOG_LEVEL_ERROR, "start_failed", &problem);

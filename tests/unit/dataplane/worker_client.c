@@ -57,11 +57,11 @@ const struct reply *call(uint8_t n, uint64_t session, const struct wire_message 
 	return &rig.reply[0];
 }
 
-uint64_t open_session(uint8_t n, uint64_t client, uint64_t first)
+static uint64_t open_as(uint8_t n, uint64_t client, uint64_t first, enum wire_role role)
 {
-	uint8_t value[WIRE_OPEN_BYTES] = {
-		[WIRE_OPEN_ASKS] = 1, [WIRE_OPEN_RELEASE] = RELEASE_FLOOR
-	};
+	uint8_t value[WIRE_OPEN_BYTES] = { [WIRE_OPEN_ASKS] = 1,
+					   [WIRE_OPEN_RELEASE] = RELEASE_FLOOR,
+					   [WIRE_OPEN_ROLE] = (uint8_t)role };
 	struct wire_message m = {
 		.type = WIRE_OPEN, .id = client, .value = value, .value_bytes = sizeof(value)
 	};
@@ -71,6 +71,16 @@ uint64_t open_session(uint8_t n, uint64_t client, uint64_t first)
 	assert_true(rig.reply[0].session != 0);
 	assert_int_equal(load_u32(rig.reply[0].value + WIRE_OPENED_PEER_IP), rig_addr(0, 0).ip);
 	return rig.reply[0].session;
+}
+
+uint64_t open_session(uint8_t n, uint64_t client, uint64_t first)
+{
+	return open_as(n, client, first, WIRE_ROLE_APPLICATION);
+}
+
+uint64_t open_with_role(uint8_t n, uint64_t client, enum wire_role role)
+{
+	return open_as(n, client, 1, role);
 }
 
 void expect_status(uint8_t n, uint64_t session, const struct wire_message *m, enum status status)

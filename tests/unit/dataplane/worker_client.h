@@ -14,6 +14,7 @@ struct wire_message message(enum wire_type type, uint64_t id, const char *key, c
 /* call: one request, until it is answered; the result holds the answer until the next one. */
 const struct reply *call(uint8_t n, uint64_t session, const struct wire_message *m);
 uint64_t open_session(uint8_t n, uint64_t client, uint64_t first);
+uint64_t open_with_role(uint8_t n, uint64_t client, enum wire_role role);
 /* open_at_once: the same for a test that opens many: it goes on as soon as there is an answer. */
 uint64_t open_at_once(uint8_t n, uint64_t client, uint64_t first);
 void expect_status(uint8_t n, uint64_t session, const struct wire_message *m, enum status status);

@@ -313,6 +313,99 @@ static void the_busiest_of_many(void **state)
 	free(b);
 }
 
+static const char *text(const json_t *object, const char *name)
+{
+	const char *value = json_string_value(json_object_get(object, name));
+
+	return value ? value : "";
+}
+
+static const json_t *row_with(const json_t *rows, const char *field, const char *value)
+{
+	for (size_t i = 0; i < json_array_size(rows); i++)
+		if (strcmp(text(json_array_get(rows, i), field), value) == 0)
+			return json_array_get(rows, i);
+	fail_msg("no row has the %s '%s'", field, value);
+	return NULL;
+}
+
+/* An application, the gateway and a hosted database write from the same address. */
+static void put_in_each_role(void)
+{
+	begin(false, TAP_ALL);
+	put(0, ".redis/2/native");
+	session = open_with_role(0, 8, WIRE_ROLE_GATEWAY);
+	put(0, ".redis/12/cart");
+	put(0, ".redis/0/.redis/escaped");
+	put(0, "plain");
+	put(0, ".redis/users");
+	session = open_with_role(0, 9, WIRE_ROLE_HOSTED);
+	put(0, "record");
+}
+
+static void own_clients_share_a_row(void **state)
+{
+	struct packet_owner owner = owner_of(0);
+	struct busiest *b = busiest_new(&owner);
+	const struct tap_record *r;
+
+	(void)state;
+	put_in_each_role();
+	for (; (r = tap_first(&ring[0])) != NULL; tap_drop(&ring[0], r))
+		busiest_add(b, r);
+	json_t *all = busiest_report(b, rig.now_ns, 1);
+	const json_t *clients = json_object_get(all, "programs"),
+		     *keys = json_object_get(all, "keys");
+
+	assert_int_equal(json_array_size(clients), 2);
+	assert_int_equal(number(row_with(clients, "user", "(cairn)"), "requests_s"), 5);
+	assert_int_equal(number(row_with(clients, "user", "(anonymous)"), "requests_s"), 1);
+	assert_int_equal(json_array_size(keys), 1);
+	assert_string_equal(text(row_with(keys, "key", ".redis/2/native"), "user"), "(anonymous)");
+	json_decref(all);
+	free(b);
+	rig_end();
+}
+
+static void redis_keys_keep_their_names(void **state)
+{
+	static const struct {
+		const char *key, *interface, *database;
+	} expected[] = {
+		{ ".redis/2/native", "libcairn", "" }, { "cart", "gateway", "12" },
+		{ ".redis/escaped", "gateway", "0" },  { "plain", "gateway", "0" },
+		{ ".redis/users", "gateway", "" },     { "record", "hosted", "" },
+	};
+
+	(void)state;
+	put_in_each_role();
+	tell(&(struct spans_filter) { 0 });
+	for (size_t i = 0; i < ARRAY_LEN(expected); i++) {
+		const json_t *request =
+			row_with(json_object_get(told[0], "requests"), "key", expected[i].key);
+
+		assert_string_equal(text(request, "interface"), expected[i].interface);
+		assert_string_equal(text(request, "database"), expected[i].database);
+	}
+	rig_end();
+}
+
+static void a_retransmission_is_not_a_request(void **state)
+{
+	struct packet_owner owner = owner_of(0);
+	struct busiest *b = busiest_new(&owner);
+
+	(void)state;
+	add_request(b, 1, 1, "key");
+	add_request(b, 1, 1, "key");
+	json_t *all = busiest_report(b, MS, 1);
+
+	assert_int_equal(number(json_array_get(json_object_get(all, "programs"), 0), "requests_s"),
+			 1);
+	json_decref(all);
+	free(b);
+}
+
 /* Frames are in the tap before anybody has checked them. */
 static void forged_frames_do_no_harm(void **state)
 {
@@ -360,6 +453,9 @@ int main(void)
 		cmocka_unit_test(what_is_never_answered),
 		cmocka_unit_test(the_link_or_a_processor),
 		cmocka_unit_test(the_busiest_of_many),
+		cmocka_unit_test(own_clients_share_a_row),
+		cmocka_unit_test(redis_keys_keep_their_names),
+		cmocka_unit_test(a_retransmission_is_not_a_request),
 		BOTH_ENGINES(forged_frames_do_no_harm),
 	};
 
