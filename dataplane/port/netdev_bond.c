@@ -5,14 +5,20 @@
 #include <errno.h>
 #include <stdio.h>
 
+#include <rte_alarm.h>
 #include <rte_ethdev.h>
 #include <rte_version.h>
 
 #include <rte_eth_bond.h>
 #include <rte_eth_bond_8023ad.h>
 
+#include "dataplane/port/idle.h"
 #include "dataplane/port/netdev_log.h"
 #include "dataplane/port/netdev_setup.h"
+#include "replication/core/time_units.h"
+
+#define STUCK_NS   (5 * NSEC_PER_SEC)
+#define GAP_NS_MAX (200 * NSEC_PER_MSEC) /* a longer gap may be a pause of the machine */
 
 #if RTE_VERSION < RTE_VERSION_NUM(23, 11, 0, 0)
 #define rte_eth_bond_member_add		rte_eth_bond_slave_add
@@ -105,10 +111,34 @@ static enum port_link link_of(const struct bond *bond, uint16_t member)
 	return info.actor_state & STATE_DISTRIBUTING ? PORT_UP : PORT_SILENT;
 }
 
+static void on_alarm(void *bond)
+{
+	((struct bond *)bond)->awaits_alarm = false;
+}
+
+static void watch_interrupt_thread(struct bond *bond)
+{
+	uint64_t now_ns = idle_clock_ns();
+
+	bond->waited_ns += min_u64(now_ns - bond->refreshed_ns, GAP_NS_MAX);
+	bond->refreshed_ns = now_ns;
+	if (atomic_exchange(&bond->awaits_alarm, true))
+		return;
+	bond->waited_ns = 0;
+	if (rte_eal_alarm_set(USEC_PER_SEC, on_alarm, bond) != 0)
+		bond->awaits_alarm = false;
+}
+
+bool netdev_bond_is_stuck(const struct bond *bond)
+{
+	return bond->waited_ns >= STUCK_NS;
+}
+
 bool netdev_bond_refresh(struct bond *bond, uint64_t *ret_dropped)
 {
 	bool up = false;
 
+	watch_interrupt_thread(bond);
 	*ret_dropped = 0;
 	for (uint16_t i = 0; i < bond->count; i++) {
 		enum port_link link = link_of(bond, bond->member[i]);

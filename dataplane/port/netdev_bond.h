@@ -18,6 +18,8 @@ struct bond {
 	_Atomic uint8_t failovers; /* counts changes in the set of members that carry traffic */
 	uint64_t dropped[BOND_MEMBERS_MAX]; /* the latest counts of the members' drivers */
 	struct port_stats stats[BOND_MEMBERS_MAX];
+	atomic_bool awaits_alarm; /* which DPDK's interrupt thread has yet to run */
+	uint64_t refreshed_ns, waited_ns;
 };
 
 /* Creates the device, which is then configured like a NIC. Returns 0, or -EIO with *error set. */
@@ -32,5 +34,11 @@ int netdev_bond_started(const struct bond *bond);
  * number of received frames that were dropped since the last call, excluding the standby's.
  */
 bool netdev_bond_refresh(struct bond *bond, uint64_t *ret_dropped);
+
+/*
+ * DPDK's interrupt thread performs a failover, and waits forever if a member's driver sends a
+ * command to a NIC that was reset. Returns whether that thread has stopped running.
+ */
+bool netdev_bond_is_stuck(const struct bond *bond);
 
 #endif

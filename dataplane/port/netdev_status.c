@@ -39,7 +39,7 @@ bool netdev_port_stalled(const struct port *port)
 	for (uint16_t q = 0; q < port->device_queues; q++)
 		if (atomic_load_explicit(&port->queue[q].stalled, memory_order_relaxed))
 			return true;
-	return false;
+	return netdev_bond_is_stuck(&port->bond);
 }
 
 static enum port_link link_of(const struct port *port)
