@@ -102,7 +102,8 @@ def at_each_master(systems, rng, count):
             batch = [draw_command(rng, DATA_FORMS + PORT_FORMS, TAGS[share])
                      for _ in range(rng.choice([1, 2, 5, 30]))]
             if queued[share] is not None or ["multi"] in batch:  # refused in a transaction
-                batch = [w for w in batch if not (w[0] == "cluster" and "keysinslot" in w[1])]
+                batch = [w for w in batch if w[0] not in ("dbsize", "keys", *FLUSHES) and
+                         not (w[0] == "cluster" and "keysinslot" in w[1])]
             for words, theirs, ours in zip(batch, *(m[share].many(batch) for m in masters)):
                 expect(comparable(words, ours, queued[share]) ==
                        comparable(words, theirs, queued[share]),
