@@ -9,7 +9,7 @@
 
 #include "dataplane/telemetry/activity.h"
 
-#define USAGE_OWN	       "(cairn)" /* the user of all clients whose role is not an application */
+#define USAGE_OWN	       "(cairn)" /* all clients that are not applications */
 #define USAGE_LOCAL	       "(local)" /* an application with a node's local credential */
 #define USAGE_READ_INTERVAL_NS NSEC_PER_MSEC
 #define USAGE_TIMEOUT_NS       (5 * NSEC_PER_SEC) /* since the last copy of a timed request */
