@@ -5,6 +5,7 @@ if not meson.is_cross_build() and get_option('b_sanitize') == 'none'
   # name: [timeout, the pairs of engine and server with which it runs]
   hosted_tests = {
     'access': [300, ['hermes_redis', 'hermes_valkey']],
+    'accounting': [300, ['hermes_redis', 'raft_valkey']],
     'applications': [300, ['hermes_redis', 'raft_valkey']],
     'backup_clocks': [600, ['hermes_redis', 'raft_redis']],
     'backup_sources': [600, ['hermes_redis']],

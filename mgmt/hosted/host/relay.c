@@ -63,6 +63,7 @@ static void hold_output(struct relay *r, struct client *c, struct text data, siz
 	if (c->queue.count > 0 && list_is_empty(&c->holding))
 		list_add(&r->holding, &c->holding);
 	c->output_ns = r->now_ns;
+	usage_take_output(&c->dialog.usage, data.bytes, c->queue.end, r->now_ns);
 	if (dialog_is_complete(&c->dialog))
 		c->answered = c->queue.end;
 }
@@ -118,6 +119,28 @@ void relay_drop_all(struct relay *r)
 		drop(r, CLIENT_OF(r->all.next, all));
 }
 
+static bool find_peer(const struct client *c, struct config_endpoint *ret_peer)
+{
+	struct sockaddr_storage address = { 0 };
+	socklen_t bytes = sizeof(address);
+
+	if (getpeername(c->outer.socket.fd, (struct sockaddr *)&address, &bytes) < 0)
+		return false;
+	*ret_peer = config_endpoint_from_socket(&address);
+	return true;
+}
+
+static void start_usage(struct relay *r, struct client *c)
+{
+	char host[CONFIG_ENDPOINT_BYTES] = "";
+	struct config_endpoint peer;
+
+	if (find_peer(c, &peer))
+		config_endpoint_host(&peer, host);
+	activity_set_text(c->dialog.usage.address, host, strlen(host));
+	c->dialog.usage.activity = &r->activity;
+}
+
 void relay_accept(struct relay *r, int fd, SSL_CTX *tls)
 {
 	if (r->count >= r->count_max) {
@@ -134,6 +157,7 @@ void relay_accept(struct relay *r, int fd, SSL_CTX *tls)
 			       .output.account = &r->memory };
 	stream_accept(&c->outer, r->child->poll, fd, tls, &r->handshakes);
 	c->outer.socket.member = &c->ready;
+	start_usage(r, c);
 	list_init(&c->all);
 	list_init(&c->ready);
 	list_init(&c->holding);
@@ -255,6 +279,8 @@ static bool is_idle(const struct client *c)
 
 static void take_commands(struct relay *r, struct client *c, const uint8_t *data, ssize_t result)
 {
+	uint64_t arrived_ns = c->unread_ns != 0 ? c->unread_ns : r->now_ns;
+
 	c->unread_ns = 0;
 	if (result <= 0) {
 		c->input_ended |= !socket_is_transient(result);
@@ -266,6 +292,7 @@ static void take_commands(struct relay *r, struct client *c, const uint8_t *data
 	bool may_share = is_idle(c) && r->memory.bytes <= MEMORY_BYTES;
 
 	r->bytes_in += (size_t)result;
+	usage_take_input(&c->dialog.usage, (size_t)result, arrived_ns);
 	buffer_add(&c->input, (struct text) { data, (size_t)result });
 	c->input_kept = dialog_input(&c->dialog, &c->input, from);
 	uint64_t reads = may_share ? dialog_shareable(&c->dialog) : 0;
@@ -392,6 +419,7 @@ static void write_clients(struct relay *r, struct client *const *group, uint32_t
 
 static void schedule(struct relay *r, struct client *c)
 {
+	usage_release(&c->dialog.usage, c->queue.ready, r->now_ns);
 	/* A reply is released only after the stream has delivered the command's effect. */
 	if (c->dialog.may_flush && c->sent == c->queue.end && dialog_is_complete(&c->dialog))
 		c->dialog.may_flush =
@@ -425,6 +453,7 @@ void relay_step(struct relay *r, uint64_t now_ns)
 	struct list turn;
 
 	r->now_ns = now_ns;
+	activity_tick(&r->activity, now_ns);
 	mux_receive(&r->mux, now_ns);
 	list_init(&turn);
 	list_join(&turn, &r->ready);
@@ -496,8 +525,7 @@ void relay_set_mode(struct relay *r, enum relay_mode mode)
 
 void relay_name_flusher(const struct relay *r, struct deletion_event *e)
 {
-	struct sockaddr_storage address = { 0 };
-	socklen_t bytes = sizeof(address);
+	struct config_endpoint peer;
 	char text[CONFIG_ENDPOINT_BYTES];
 	const struct client *found = NULL;
 	uint64_t count = 0;
@@ -508,12 +536,10 @@ void relay_name_flusher(const struct relay *r, struct deletion_event *e)
 		if (c->dialog.may_flush && !c->dialog.is_opaque && count++ == 0)
 			found = c;
 	}
-	if (!found ||
-	    getpeername(found->outer.socket.fd, (struct sockaddr *)&address, &bytes) < 0) {
+	if (!found || !find_peer(found, &peer)) {
 		deletion_event_add(e, "a script or an unknown client");
 		return;
 	}
-	struct config_endpoint peer = config_endpoint_from_socket(&address);
 	struct text user = session_user(&found->dialog.session);
 
 	deletion_event_add(e, user.bytes != 0 ? "Redis user " : "a client");

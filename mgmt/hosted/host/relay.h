@@ -28,6 +28,7 @@ struct relay {
 	const struct child *child;
 	struct hold *hold;
 	struct dialog_shared dialogs;
+	struct activity activity; /* the caller sets its slot */
 	struct mux mux;
 	struct account memory;
 	enum relay_mode mode;

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "mgmt/common/activity_file.h"
 #include "mgmt/common/lock.h"
 #include "mgmt/common/log.h"
 #include "mgmt/hosted/host/host.h"
@@ -26,6 +27,16 @@ static int map_report(struct host_status *s, const char *path)
 	s->region->pid = getpid();
 	atomic_thread_fence(memory_order_release);
 	s->region->magic = HOSTED_REPORT_MAGIC;
+	return 0;
+}
+
+static int map_activity(struct activity *a, const char *path)
+{
+	struct activity_region *region = activity_file_create(path, 1);
+
+	if (!region)
+		return -errno;
+	a->slot = region->slot;
 	return 0;
 }
 
@@ -51,6 +62,10 @@ int status_open(struct host *h, struct problem *p)
 	if (rc == 0) {
 		snprintf(path, sizeof(path), "%s/" HOSTED_FILE_REPORT, runtime, h->name);
 		rc = map_report(s, path);
+	}
+	if (rc == 0) {
+		snprintf(path, sizeof(path), "%s/" ACTIVITY_FILE_HOSTED, runtime, h->name);
+		rc = map_activity(&h->relay.activity, path);
 	}
 	return rc == 0 ? 0
 		       : problem_set(p, PROBLEM_RUNTIME_UNUSABLE, "%s: %s", path, strerror(-rc));
