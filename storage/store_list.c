@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "storage/store_list.h"
 
-#include "replication/core/space/hosted_space.h"
 #include "replication/core/txn/lock.h"
 #include "storage/store_reader_priv.h"
 
-#define EXAMINED_MAX 2048u /* entries per page */
-#define GROUPS_MAX   4096u /* per page, including those that are skipped */
+#define EXAMINED_MAX	 2048u /* entries per page */
+#define SAMPLED_KEYS_MIN 16u
+#define GROUPS_MAX	 4096u /* per page, including those that are skipped */
 
 enum listed {
 	LISTED_NOTHING,
@@ -205,7 +205,7 @@ uint32_t store_list(const struct store_reader *r, const struct store_selection *
 	return SCAN_END;
 }
 
-static void sample_entry(const struct store_reader *r, const struct entry *e,
+static void sample_entry(const struct store_reader *r, const struct entry *e, uint32_t database,
 			 struct store_sample *sample)
 {
 	uint64_t shape = load_shape(e), at = blob_offset(r, e);
@@ -214,22 +214,45 @@ static void sample_entry(const struct store_reader *r, const struct entry *e,
 	memcpy((uint8_t *)&seen + SHAPE_AT, &shape, sizeof(shape));
 	if (!entry_exists(&seen) || at > r->bytes ||
 	    (uint64_t)seen.key_bytes + seen.value_bytes > r->bytes - at ||
-	    hosted_owns_key(r->memory + at, seen.key_bytes))
+	    database_of(r->memory + at, seen.key_bytes) != database)
 		return;
 	sample->keys++;
 	sample->timed += seen.value_bytes >= META_HEAD_BYTES &&
 			 value_is_timed(seen.flags, r->memory + at + seen.key_bytes);
 }
 
+/* Samples the first groups that contain the database. */
+static void sample_groups(const struct store_reader *r, uint32_t database, uint32_t count,
+			  struct store_sample *sample)
+{
+	const uint32_t used = used_entries(r);
+
+	for (uint32_t place = 0; place < used && count > 0; place++) {
+		const uint32_t skipped = empty_span(r, place, 1u << database);
+
+		if (skipped != 0) {
+			place |= skipped - 1;
+			continue;
+		}
+		sample_entry(r, &r->index.entries[place], database, sample);
+		count--;
+	}
+}
+
 /* A fixed stride could coincide with a pattern in which a client created its keys. */
-void store_reader_sample(const struct store_reader *r, uint32_t count, struct store_sample *sample)
+void store_reader_sample(const struct store_reader *r, uint32_t database, uint32_t count,
+			 struct store_sample *sample)
 {
 	uint64_t used = used_entries(r), parts = min_u64(count, used);
+	const uint32_t keys_before = sample->keys;
 
 	for (uint64_t i = 0; i < parts; i++) {
 		uint64_t start = used * i / parts, end = used * (i + 1) / parts;
 		uint64_t random = store_layout_hash(&r->layout, (const uint8_t *)&i, sizeof(i));
 
-		sample_entry(r, &r->index.entries[start + random % (end - start)], sample);
+		sample_entry(r, &r->index.entries[start + random % (end - start)], database,
+			     sample);
 	}
+	if (parts < used && sample->keys - keys_before < SAMPLED_KEYS_MIN) /* a small database */
+		sample_groups(r, database, count, sample);
 }

@@ -51,9 +51,10 @@ struct store_sample {
 };
 
 /*
- * Adds up to `count` entries from all over the store to `sample`, without tombstones and the keys
- * of hosted databases. It is for statistics only, because it may misjudge an entry that changes.
+ * Adds a database's keys from all over the store to `sample`, and examines about `count` entries.
+ * It is for statistics only, because it may misjudge an entry that changes.
  */
-void store_reader_sample(const struct store_reader *r, uint32_t count, struct store_sample *sample);
+void store_reader_sample(const struct store_reader *r, uint32_t database, uint32_t count,
+			 struct store_sample *sample);
 
 #endif

@@ -11,7 +11,7 @@ import urllib.request
 from pathlib import Path
 
 sys.path.insert(1, str(Path(__file__).resolve().parents[1]))
-from rig import Client, Lab, eventually, expect, free_port, labs, note, resp, until
+from rig import Client, Error, Lab, eventually, expect, free_port, labs, note, resp, until
 
 
 def metric(text, name):
@@ -120,9 +120,20 @@ def exporter(lab):
     empty = scrape(lab.redis(0))
     expect(metric(empty, "redis_memory_used_bytes") < 1 << 20, "hosted data does not count")
     with Client(lab.redis(0)) as client:
+        client.many([("SELECT", 2), ("SET", "a", 1), ("SETEX", "b", 900, 1), ("GET", "a"),
+                     ("SLOWLOG", "RESET"), ("CONFIG", "SET", "slowlog-log-slower-than", 0),
+                     ("PING",), ("CONFIG", "SET", "slowlog-log-slower-than", -1)])
+        page = scrape(lab.redis(0))
+        for line in ("redis_up 1", 'redis_db_keys{db="db0"} 0', 'redis_db_keys{db="db2"} 2',
+                     'redis_db_keys_expiring{db="db2"} 1', 'redis_commands_total{cmd="setex"} 1',
+                     "redis_keyspace_hits_total 1", "redis_slowlog_length 2"):
+            expect(line in page.splitlines(), f"the gateway's page has '{line}': {page}")
+        client.many([("FLUSHDB",), ("SELECT", 0)])
         for size in 20000, 500:
             next(n for n in itertools.count()
                  if client("SET", f"{size}:{n}", bytes(size)).startswith("OOM"))
+        client.says(Error("WRONGPASS"), "AUTH", "nobody", "wrong")
+        expect(client("ACL", "LOG")[0][:2] == [b"count", 1], "ACL LOG works in a full store")
     share = metric(scrape(lab.redis(0)), "redis_memory_used_bytes") / metric(
         empty, "redis_memory_max_bytes")
     expect(0.95 < share < 1.05, f"the gateway is full at {share:.0%} of its reported limit")

@@ -30,6 +30,7 @@ if not meson.is_cross_build() and get_option('b_sanitize') == 'none'
     'hostile': [300, false],
     'monitoring': [300, false],
     'accounting': [600, false],
+    'logs': [300, false],
     'ipv6': [180, false],
     'operated': [300, false],
   }

@@ -80,6 +80,49 @@ def expiring_keys(lab):
         await_count(800, 1200)
 
 
+def databases(lab):
+    def lines(client):
+        return {name: text for name, text in client.info().items() if re.fullmatch(r"db\d+", name)}
+
+    with Client(lab.redis(0)) as c, Client(lab.redis(0)) as confined:
+        c.many([("flushall",), *[("set", n, 1) for n in range(3000)], ("select", 3),
+                ("setex", "a", 900, 1), ("select", 12), ("mset", "a", 1, "b", 2),
+                ("acl", "setuser", "app", "on", ">secret", "~*", "+@all", "db=3")])
+        wanted = {"db0": "keys=3000,expires=0", "db3": "keys=1,expires=1",
+                  "db12": "keys=2,expires=0"}
+        until(lambda: lines(c) == wanted, 60, "INFO counts each database, without Cairn's keys")
+        confined.says("OK", "auth", "app", "secret")
+        expect(lines(confined) == {"db3": wanted["db3"]}, "a confined user sees only its own")
+        c.many([("flushall",), ("acl", "deluser", "app")])
+
+
+def redis_cli(lab):
+    host, _, port = lab.redis(0).rpartition(":")
+    cli = ["redis-cli", "-h", host, "-p", port]
+
+    def run(*options):
+        return subprocess.check_output([*cli, *options], text=True, timeout=60)
+
+    with Client(lab.redis(0)) as c:
+        c.many([("flushall",), ("set", "small", "x"), ("set", "big", "x" * 5000),
+                ("hset", "hash", "a", 1, "b", 2), ("select", 1), ("set", "other", 1)])
+        report = run("--bigkeys")
+        for text in "Sampled 3 keys", "has 5000 bytes", "has 2 fields", "2 strings with 5001 bytes":
+            expect(text in report, f"--bigkeys reports '{text}': {report}")
+        c.says("OK", "config", "resetstat")
+        samples = int(run("--latency", "--raw", "-i", "1").split()[3])
+        stats = c("info", "commandstats").decode()
+        expect(f"cmdstat_ping:calls={samples}," in stats, f"--latency has {samples}: {stats}")
+        with subprocess.Popen(["stdbuf", "-oL", *cli, "--stat", "-i", "0.1"], text=True,
+                              stdout=subprocess.PIPE) as stat:
+            try:  # keys, memory, clients, blocked, requests, their increase, connections
+                until(lambda: re.match(r"4 +[\d.]+[KM] +2 +0 +\d+ \(\+1\) +2\b",
+                                       stat.stdout.readline()), 60, "--stat shows true figures")
+            finally:
+                stat.kill()
+        c.says("OK", "flushall")
+
+
 def hung(lab):
     await_health(lab, 200, "healthy at first")
     os.kill(lab.pid("cairn-redis", 0), signal.SIGSTOP)
@@ -166,7 +209,7 @@ def certificates(lab):
 def test(build, args):
     with Lab(build) as lab:
         lab.up_patient("--nodes", 1, "--wal-bytes", "16MiB", threads=2)
-        play_parts(lab, args, (statistics, expiring_keys, hung, port_in_use,
+        play_parts(lab, args, (statistics, expiring_keys, databases, redis_cli, hung, port_in_use,
                                cut_off, certificates))
 
 

@@ -31,8 +31,9 @@ static inline bool key_is_description(struct cairn_bytes key)
 static inline bool key_is_disposable(struct cairn_bytes key)
 {
 	static const char *const prefixes[] = {
-		RESTORE_MARKER_PREFIX, ".redis/messages", ".redis/scripts", ".redis/sentinels",
-		".redis/subscribers/", ".redis/turns/",	  ".redis/hosted/", ".redis/flush",
+		RESTORE_MARKER_PREFIX, ".redis/messages",     ".redis/scripts",
+		".redis/sentinels",    ".redis/subscribers/", ".redis/turns/",
+		".redis/hosted/",      ".redis/flush",	      ".redis/journal/",
 	};
 	uint8_t lease = lease_record_of(key.data, (uint32_t)key.bytes);
 

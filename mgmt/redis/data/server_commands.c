@@ -38,15 +38,15 @@ static const struct command_refusal refusals[] = {
 	  "a key's database is part of its stored name" USE_HOSTED ", or MOVE", "ERR" },
 	{ "replicaof slaveof sync psync replconf failover shutdown",
 	  "replication is automatic; use cairnctl node", "ERR" },
-	{ "slowlog latency",
-	  "the gateway does not time commands" USE_HOSTED ", or cairnctl latency", "ERR" },
+	{ "latency",
+	  "the gateway has no latency monitor" USE_HOSTED ", SLOWLOG or cairnctl latency", "ERR" },
 	{ "monitor debug", "use cairnctl top, trace and latency", "ERR" },
 };
 /* clang-format on */
 
 /* From COMMAND LIST and ACL CAT, without the names above and in command_table.c. */
 static const char names[] =
-	"@array acl|dryrun acl|load acl|log acl|save arcount ardel ardelrange arget argetrange "
+	"@array acl|dryrun acl|load acl|save arcount ardel ardelrange arget argetrange "
 	"argrep arinfo arinsert arlastitems arlen armget armset arnext arop arring arscan "
 	"arseek arset client|caching client|capa client|getredir client|import-source "
 	"client|pause client|trackinginfo client|unblock clusterscan cluster|addslots "
@@ -66,7 +66,7 @@ static const char names[] =
 	"memory|doctor memory|malloc-stats memory|purge memory|stats module|help module|list "
 	"module|load module|loadex module|unload msetex object|freq object|idletime pfdebug "
 	"pfselftest restore-asking script|debug "
-	"script|show slowlog|get slowlog|help slowlog|len slowlog|reset trimslots vadd vcard "
+	"script|show trimslots vadd vcard "
 	"vdim vemb vgetattr vinfo vismember vlinks vrandmember vrange vrem vsetattr vsim "
 	"xackdel xcfgset xdelex xgroup|create xgroup|createconsumer xgroup|delconsumer "
 	"xgroup|destroy xgroup|help xgroup|setid xidmprecord xinfo|consumers xinfo|groups "

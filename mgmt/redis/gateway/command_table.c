@@ -9,6 +9,7 @@
 #include "mgmt/redis/gateway/admin/basics.h"
 #include "mgmt/redis/gateway/admin/command_info.h"
 #include "mgmt/redis/gateway/admin/info.h"
+#include "mgmt/redis/gateway/admin/logs.h"
 #include "mgmt/redis/gateway/admin/sentinel.h"
 #include "mgmt/redis/gateway/admin/settings.h"
 #include "mgmt/redis/gateway/admin/slots.h"
@@ -285,6 +286,8 @@ static const struct command commands[] = {
 	{ "acl|whoami", 2, 0, 0, HERE(acl_whoami), "Returns the connection's user" },
 	{ "acl|cat", -2, 0, 0, HERE(acl_cat), "Lists categories, or the commands of one" },
 	{ "acl|genpass", 2, 0, 0, HERE(acl_genpass), "Generates a password" },
+	{ "acl|log", -2, ADMIN, ASYNC | OFFLINE, HERE(logs_acl),
+	  "Lists the refusals of all gateways; a count, or RESET" },
 	{ "acl|help", HELP(0) },
 	{ "info", -1, DANGER, OFFLINE, HERE(info_show), "Describes this gateway" },
 	{ "role", 1, ADMIN | FAST, 0, HERE(info_role),
@@ -299,6 +302,12 @@ static const struct command commands[] = {
 	{ "config|rewrite", 2, ADMIN, 0, HERE(settings_rewrite),
 	  "Not supported; edit [redis] instead" },
 	{ "config|help", HELP(0) },
+	{ "slowlog", -2, PARENT, "Manages the slow commands of all gateways" },
+	{ "slowlog|get", -2, ADMIN, ASYNC | OFFLINE, HERE(logs_slow_get),
+	  "Lists the latest slow commands, with their keys but no other arguments" },
+	{ "slowlog|len", 2, ADMIN, ASYNC | OFFLINE, HERE(logs_slow_length), "Counts them" },
+	{ "slowlog|reset", 2, ADMIN, ASYNC, HERE(logs_slow_reset), "Discards them" },
+	{ "slowlog|help", HELP(0) },
 	{ "sentinel", -2, PARENT, "Lets Sentinel clients find a working gateway" },
 	{ "sentinel|get-master-addr-by-name", 3, FAST, COMMAND_NO_AUTH | ASYNC,
 	  HERE(sentinel_address),

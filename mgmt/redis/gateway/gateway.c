@@ -25,6 +25,7 @@ void gateway_init(struct gateway *g, struct backend *backend, uint64_t seed)
 	cache_init(&g->scripts, seed);
 	pthread_mutex_init(&g->bookmarks.lock, NULL);
 	library_init(g);
+	logs_init(g);
 	list_init(&g->convoys);
 	throttle_init(&g->throttle);
 	list_init(&g->connections);
@@ -55,6 +56,7 @@ void gateway_free(struct gateway *g)
 	bookmarks_free(&g->bookmarks);
 	interpreter_free(g->interpreter);
 	cache_free(&g->scripts);
+	logs_free(&g->logs);
 	sentinel_free(g);
 	pubsub_free(&g->pubsub);
 	acl_free(&g->acl);

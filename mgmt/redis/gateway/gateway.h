@@ -14,6 +14,7 @@
 
 #include "mgmt/common/deletion_event.h"
 #include "mgmt/redis/gateway/acl/acl.h"
+#include "mgmt/redis/gateway/admin/logs.h"
 #include "mgmt/redis/gateway/admin/sentinel.h"
 #include "mgmt/redis/gateway/admin/settings.h"
 #include "mgmt/redis/gateway/connection/connection.h"
@@ -53,6 +54,7 @@ struct gateway {
 	struct library library;
 	struct throttle throttle;
 	struct meter meter;
+	struct logs logs;
 	struct flush_gate flush_gate;
 	struct list flushes; /* waiting FLUSHDB and FLUSHALL commands (flush.h) */
 	bool is_flushing;

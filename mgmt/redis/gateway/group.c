@@ -9,6 +9,7 @@ void group_join(struct group *group, struct gateway *g)
 	group->member[group->count++] = g;
 	group->sample.ns = g->alarms.now_ns;
 	g->group = group;
+	logs_join(&g->logs, &group->member[0]->logs);
 }
 
 void group_lock(struct gateway *g)

@@ -280,6 +280,9 @@ static struct settings settings_of(const struct config *c, uint64_t files_max)
 		.memory_bytes = c->redis_memory_bytes,
 		.cluster_masters = (uint8_t)c->redis_cluster_masters,
 		.port = c->redis_listen.port,
+		.slow_us = LOGS_SLOW_US,
+		.slow_entries = LOGS_ENTRIES,
+		.refused_entries = LOGS_ENTRIES,
 	};
 
 	set_announced(&s, c);

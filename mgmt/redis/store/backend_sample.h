@@ -3,9 +3,16 @@
 #ifndef CAIRN_MGMT_REDIS_STORE_BACKEND_SAMPLE_H
 #define CAIRN_MGMT_REDIS_STORE_BACKEND_SAMPLE_H
 
+#include <stdint.h>
+
 struct backend;
 
-/* Estimates the fraction of backend_facts.keys that have a TTL. Returns 0 if it is unknown. */
-double backend_ttl_share(struct backend *b);
+struct backend_database {
+	uint64_t keys;
+	double ttl_share; /* the fraction of them that have a TTL, from a sample */
+};
+
+/* Describes a database in the local node's memory. Returns zeros if that is not mapped. */
+struct backend_database backend_database(struct backend *b, uint8_t db);
 
 #endif

@@ -61,6 +61,7 @@ static const struct row {
 	  "command getkeys get s|command getkeysandflags get s" },
 	{ REFUSED, "acl setuser app alldbs|acl deluser other|acl getuser other|acl list|acl users|"
 	  "config set maxmemory 1|config resetstat|config rewrite" },
+	{ REFUSED, "acl log|acl log reset|slowlog get|slowlog len|slowlog reset" },
 	{ WORKS, "acl whoami|acl cat|role|lolwut|config get port|info keyspace" },
 	{ VARIES, "acl genpass" },
 	{ WORKS, "sentinel get-master-addr-by-name mymaster|sentinel master mymaster|"
@@ -70,9 +71,9 @@ static const struct row {
 	  "cluster myshardid|cluster replicas x|cluster slaves x|cluster keyslot s|"
 	  "cluster countkeysinslot 3828|cluster getkeysinslot 3828 9" },
 	{ WORKS, "object help|memory help|script help|function help|pubsub help|client help|"
-	  "command help|acl help|config help|sentinel help|cluster help" },
+	  "command help|acl help|config help|sentinel help|cluster help|slowlog help" },
 	{ CONTAINS, "object x|memory x|script x|function x|pubsub x|client x|acl x|config x|"
-	  "sentinel x" },
+	  "sentinel x|slowlog x" },
 };
 /* clang-format on */
 

@@ -44,7 +44,7 @@ static void refusals_name_hosted_databases(void **state)
 		"object freq a",
 		"dump a",
 		"swapdb 0 1",
-		"slowlog get",
+		"latency latest",
 		"eval return(cmsgpack) 0",
 		"eval redis.call('vadd') 0",
 		"config set maxmemory-policy allkeys-lru",

@@ -354,9 +354,10 @@ void acl_note_refusal(const struct request *r, enum acl_refusal_kind kind, const
 	snprintf(refusals->user, sizeof(refusals->user), "%.*s", TEXT_SHOWN(name));
 }
 
-static bool deny_argument(struct request *r, const char *kind)
+static bool deny_argument(struct request *r, const char *kind, struct text object)
 {
 	acl_note_refusal(r, ACL_DENIED, request_user(r), kind);
+	logs_add_refusal(r, request_user(r), kind, object);
 	return reply_error(&r->reply, "NOPERM No permissions to access a %s", kind);
 }
 
@@ -381,6 +382,7 @@ bool acl_log_in(struct request *r, struct text name, struct text password)
 				 !u	    ? "unknown_user"
 				 : u->is_on ? "wrong_password"
 					    : "disabled");
+		logs_add_refusal(r, u, "auth", text_of("AUTH"));
 		if (++c->wrong_passwords >= REFUSALS_MAX)
 			connection_end(c);
 		return reply_error(&r->reply,
@@ -403,7 +405,7 @@ bool acl_log_in(struct request *r, struct text name, struct text password)
 	return true;
 }
 
-static bool allows_channels(const struct user *u, const struct request *r)
+static bool allows_channels(const struct user *u, struct request *r)
 {
 	uint32_t end = r->command->serve == pubsub_publish ? 2 : r->argc;
 
@@ -411,7 +413,7 @@ static bool allows_channels(const struct user *u, const struct request *r)
 		if (!user_may_use_channel(u, r->argv[i],
 					  strcmp(r->command->name, "psubscribe") == 0) &&
 		    (r->command->serve == pubsub_publish || !sentinel_is_event(r->argv[i])))
-			return false;
+			return deny_argument(r, "channel", r->argv[i]);
 	return true;
 }
 
@@ -421,13 +423,11 @@ static bool allows_arguments(struct request *r)
 	const struct command *c = r->command;
 
 	if (u->home != USER_NO_HOME && (databases_used(r) & ~u->databases))
-		return deny_argument(r, "database");
+		return deny_argument(r, "database", text_of(c->name));
 	for (uint32_t i = 0; i < r->key_count && !u->has_all_keys; i++)
 		if (!user_may_use(u, request_key(r, i).text, command_writes(c)))
-			return deny_argument(r, "key");
-	if ((c->flags & COMMAND_CHANNELS) && !allows_channels(u, r))
-		return deny_argument(r, "channel");
-	return true;
+			return deny_argument(r, "key", request_key(r, i).text);
+	return !(c->flags & COMMAND_CHANNELS) || allows_channels(u, r);
 }
 
 bool acl_allows(struct request *r)
@@ -443,6 +443,7 @@ bool acl_allows(struct request *r)
 	}
 	if (!u->may[command_index(c)]) {
 		acl_note_refusal(r, ACL_DENIED, u, "command");
+		logs_add_refusal(r, u, "command", text_of(c->name));
 		return reply_error(&r->reply,
 				   "NOPERM User %.*s has no permissions to run the '%s' command",
 				   TEXT_SHOWN(u->entry.name), c->name);

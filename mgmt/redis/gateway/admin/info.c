@@ -217,7 +217,6 @@ static void consensus(const struct connection *c, struct buffer *out)
 	number(out, "store_unknown", TOTAL(g, queues.count.unknown));
 	number(out, "store_transactions", TOTAL(g, executor.count.transactions));
 	number(out, "store_snapshots", TOTAL(g, executor.count.snapshots));
-	number(out, "store_transaction_turns", 0); /* kept for existing parsers */
 	number(out, "direct_reads", TOTAL(g, count.direct[BACKEND_DIRECT_OK]));
 	number(out, "direct_fallbacks_changing", TOTAL(g, count.direct[BACKEND_DIRECT_CHANGING]));
 	number(out, "direct_fallbacks_unsupported",
@@ -227,19 +226,25 @@ static void consensus(const struct connection *c, struct buffer *out)
 }
 
 /*
- * Counting by database would take a full scan, so a confined user gets no figures. As in Redis, an
- * avg_ttl of 0 means unknown.
+ * A confined user sees only its databases. A cluster port has one database, and the nodes do not
+ * count by slot, so it reports an equal share.
  */
 static void keyspace(const struct connection *c, struct buffer *out)
 {
 	struct gateway *g = c->gateway;
-	uint32_t shares = share_is_partial(&c->share) ? g->settings.cluster_masters : 1;
-	uint64_t keys = (backend_facts(g->queues.backend, 0).keys + shares - 1) / shares;
-	double expires = (double)keys * backend_ttl_share(g->queues.backend);
+	bool is_partial = share_is_partial(&c->share);
+	uint32_t shares = is_partial ? g->settings.cluster_masters : 1;
 
-	if (keys > 0 && c->home == USER_NO_HOME)
-		buffer_printf(out, "db0:keys=%" PRIu64 ",expires=%.0f,avg_ttl=0\r\n", keys,
-			      expires);
+	for (uint8_t db = 0; db < CALL_DATABASES; db++) {
+		if ((is_partial && db != c->db) || !c->user || !user_may_use_db(c->user, db))
+			continue;
+		struct backend_database d = backend_database(g->queues.backend, db);
+		uint64_t keys = (d.keys + shares - 1) / shares;
+
+		if (keys > 0)
+			buffer_printf(out, "db%u:keys=%" PRIu64 ",expires=%.0f\r\n",
+				      is_partial ? 0 : db, keys, (double)keys * d.ttl_share);
+	}
 }
 
 static const struct section {

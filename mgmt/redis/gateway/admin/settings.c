@@ -8,7 +8,7 @@
 #define AT(field) offsetof(struct settings, field)
 #define MIB(n)	  ((uint64_t)(n) << 20)
 
-enum kind { FIXED, NUMBER, TEXT };
+enum kind { FIXED, NUMBER, SIGNED, TEXT };
 
 static const struct setting {
 	const char *name;
@@ -27,6 +27,9 @@ static const struct setting {
 	{ "client-query-buffer-limit", NUMBER, .offset = AT(query_bytes) },
 	{ "save", TEXT, true, .offset = AT(save) },
 	{ "repl-backlog-size", NUMBER, true, .offset = AT(backlog_bytes) },
+	{ "slowlog-log-slower-than", SIGNED, true, .offset = AT(slow_us) },
+	{ "slowlog-max-len", NUMBER, true, .offset = AT(slow_entries) },
+	{ "acllog-max-len", NUMBER, true, .offset = AT(refused_entries) },
 	{ "maxmemory-policy", .fixed = "noeviction", .is_hosted = true },
 	{ "maxmemory-samples", .fixed = "0" },
 	{ "proto-max-bulk-len", .fixed = "1048576" },
@@ -45,7 +48,7 @@ static struct text value_of(const struct settings *from, const struct setting *s
 {
 	const uint8_t *at = (const uint8_t *)from + s->offset;
 
-	if (s->kind == NUMBER)
+	if (s->kind == NUMBER || s->kind == SIGNED)
 		return text_of_integer((int64_t)load_u64(at), buf);
 	return text_of(s->kind == TEXT ? (const char *)at : s->fixed);
 }
@@ -127,6 +130,10 @@ static const char *change(struct settings *to, const struct setting *s, struct t
 		at[value.bytes] = 0;
 		return NULL;
 	}
+	if (s->kind == SIGNED)
+		return text_integer(value, (int64_t *)at)
+			       ? NULL
+			       : "argument couldn't be parsed into an integer";
 	const char *error = read_bytes(value, to->maxmemory, &bytes);
 
 	store_u64(at, bytes);

@@ -24,6 +24,8 @@ struct settings {
 	char service_names[SETTINGS_NAMES_BYTES];
 
 	uint64_t maxmemory; /* commands that add data are refused above this; 0 means no limit */
+	int64_t slow_us;    /* the threshold of SLOWLOG; negative to record nothing */
+	uint64_t slow_entries, refused_entries; /* the lengths of SLOWLOG and ACL LOG */
 	/* These have no effect, but tools set them and expect to read them back. */
 	char save[SETTINGS_TEXT_BYTES];
 	uint64_t backlog_bytes;

@@ -172,6 +172,8 @@ void meter_count(const struct request *r)
 
 	if (lasted_ns >= ACTIVITY_SLOW_NS && row && activity_count_slow(row, lasted_ns))
 		record_slow(r, row, now_ns);
+	if (logs_is_slow(&g->settings, lasted_ns))
+		logs_add_slow(r->connection, r->command, r->argv, r->argc, lasted_ns);
 }
 
 void meter_count_run(struct connection *c, uint32_t commands, uint32_t errors, size_t bytes)
