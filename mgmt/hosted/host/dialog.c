@@ -130,7 +130,7 @@ static void take_command(struct dialog *d, struct buffer *input, size_t end)
 		add_special(d, SPECIAL_INFO);
 	else if (initial == 'f' && (text_is(name, "flushall") || text_is(name, "flushdb")))
 		d->may_flush = true;
-	usage_take_command(&d->usage, f, (struct text) { input->data, end });
+	gauge_take_command(&d->gauge, f, (struct text) { input->data, end });
 	session_take_command(&d->session, d->commands++, f, (struct text) { input->data, end });
 }
 
@@ -150,7 +150,7 @@ size_t dialog_input(struct dialog *d, struct buffer *input, size_t from)
 	}
 	if (d->is_opaque || framer_is_between(&d->command))
 		return 0;
-	usage_take_partial(&d->usage, &d->command, buffer_text(input));
+	gauge_take_partial(&d->gauge, &d->command, buffer_text(input));
 	bool may_change = find_wait(&d->command, input, input->bytes) != SPECIAL_NONE ||
 			  may_log_in(&d->command, input, input->bytes);
 
@@ -250,7 +250,7 @@ size_t dialog_output(struct dialog *d, uint8_t *data, size_t bytes)
 		if (verdict == FRAMER_COMPLETE && kind != SPECIAL_NONE)
 			drop_special(d);
 		if (verdict == FRAMER_COMPLETE)
-			usage_take_reply(&d->usage, &d->reply);
+			gauge_take_reply(&d->gauge, &d->reply);
 		d->replies += verdict == FRAMER_COMPLETE;
 	}
 	return early;
@@ -269,5 +269,5 @@ void dialog_free(struct dialog *d)
 	stop_matching(d);
 	buffer_free(&d->special);
 	buffer_free(&d->session.setup);
-	usage_free(&d->usage);
+	gauge_free(&d->gauge);
 }

@@ -18,8 +18,8 @@
 #ifndef CAIRN_MGMT_HOSTED_HOST_DIALOG_H
 #define CAIRN_MGMT_HOSTED_HOST_DIALOG_H
 
+#include "mgmt/hosted/host/gauge.h"
 #include "mgmt/hosted/host/session.h"
-#include "mgmt/hosted/host/usage.h"
 
 #define DIALOG_SHORT_BYTES 64u	  /* an incomplete WAIT up to this size is not forwarded yet */
 #define DIALOG_SPECIAL_MAX 65536u /* unanswered pops and WAITs that get special treatment */
@@ -45,7 +45,7 @@ struct dialog {
 	struct buffer special; /* a u64 per command: its number, shifted left by 2, and its kind */
 	size_t special_at;
 	struct session session;
-	struct usage usage;
+	struct gauge gauge;
 };
 
 /*
@@ -73,7 +73,7 @@ uint64_t dialog_shareable(const struct dialog *d);
 static inline void dialog_skip_replies(struct dialog *d)
 {
 	d->replies = d->commands;
-	usage_skip_replies(&d->usage);
+	gauge_skip_replies(&d->gauge);
 }
 
 void dialog_free(struct dialog *d);

@@ -63,7 +63,7 @@ static void hold_output(struct relay *r, struct client *c, struct text data, siz
 	if (c->queue.count > 0 && list_is_empty(&c->holding))
 		list_add(&r->holding, &c->holding);
 	c->output_ns = r->now_ns;
-	usage_take_output(&c->dialog.usage, data.bytes, c->queue.end, r->now_ns);
+	gauge_take_output(&c->dialog.gauge, data.bytes, c->queue.end, r->now_ns);
 	if (dialog_is_complete(&c->dialog))
 		c->answered = c->queue.end;
 }
@@ -130,15 +130,15 @@ static bool find_peer(const struct client *c, struct config_endpoint *ret_peer)
 	return true;
 }
 
-static void start_usage(struct relay *r, struct client *c)
+static void start_gauge(struct relay *r, struct client *c)
 {
 	char host[CONFIG_ENDPOINT_BYTES] = "";
 	struct config_endpoint peer;
 
 	if (find_peer(c, &peer))
 		config_endpoint_host(&peer, host);
-	activity_set_text(c->dialog.usage.address, host, strlen(host));
-	c->dialog.usage.activity = &r->activity;
+	activity_set_text(c->dialog.gauge.address, host, strlen(host));
+	c->dialog.gauge.activity = &r->activity;
 }
 
 void relay_accept(struct relay *r, int fd, SSL_CTX *tls)
@@ -157,7 +157,7 @@ void relay_accept(struct relay *r, int fd, SSL_CTX *tls)
 			       .output.account = &r->memory };
 	stream_accept(&c->outer, r->child->poll, fd, tls, &r->handshakes);
 	c->outer.socket.member = &c->ready;
-	start_usage(r, c);
+	start_gauge(r, c);
 	list_init(&c->all);
 	list_init(&c->ready);
 	list_init(&c->holding);
@@ -292,7 +292,7 @@ static void take_commands(struct relay *r, struct client *c, const uint8_t *data
 	bool may_share = is_idle(c) && r->memory.bytes <= MEMORY_BYTES;
 
 	r->bytes_in += (size_t)result;
-	usage_take_input(&c->dialog.usage, (size_t)result, arrived_ns);
+	gauge_take_input(&c->dialog.gauge, (size_t)result, arrived_ns);
 	buffer_add(&c->input, (struct text) { data, (size_t)result });
 	c->input_kept = dialog_input(&c->dialog, &c->input, from);
 	uint64_t reads = may_share ? dialog_shareable(&c->dialog) : 0;
@@ -419,7 +419,7 @@ static void write_clients(struct relay *r, struct client *const *group, uint32_t
 
 static void schedule(struct relay *r, struct client *c)
 {
-	usage_release(&c->dialog.usage, c->queue.ready, r->now_ns);
+	gauge_release(&c->dialog.gauge, c->queue.ready, r->now_ns);
 	/* A reply is released only after the stream has delivered the command's effect. */
 	if (c->dialog.may_flush && c->sent == c->queue.end && dialog_is_complete(&c->dialog))
 		c->dialog.may_flush =

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "mgmt/hosted/host/usage.h"
+#include "mgmt/hosted/host/gauge.h"
 
 #include "mgmt/hosted/host/command_head.h"
 
@@ -12,7 +12,7 @@ struct batch {
 	uint64_t began_ns;
 	uint64_t position; /* after its last reply */
 	bool blocks, has_arguments;
-	struct usage_head head; /* of its first command with arguments */
+	struct gauge_head head; /* of its first command with arguments */
 };
 
 struct change {
@@ -22,19 +22,19 @@ struct change {
 	char user[ACTIVITY_NAME_BYTES], name[ACTIVITY_NAME_BYTES];
 };
 
-static struct text user_of(const struct usage *u)
+static struct text user_of(const struct gauge *u)
 {
 	return text_of(u->user[0] ? u->user : "default");
 }
 
-static struct activity_user *row_of(struct usage *u)
+static struct activity_user *row_of(struct gauge *u)
 {
 	if (!u->row)
 		u->row = activity_find_user(u->activity, user_of(u).data, user_of(u).bytes);
 	return u->row;
 }
 
-static struct activity_record describe(const struct usage *u, struct text head)
+static struct activity_record describe(const struct gauge *u, struct text head)
 {
 	struct activity_record r = { .db = u->db };
 
@@ -45,7 +45,7 @@ static struct activity_record describe(const struct usage *u, struct text head)
 	return r;
 }
 
-static void add_traffic(struct usage *u, size_t bytes)
+static void add_traffic(struct gauge *u, size_t bytes)
 {
 	u->unsampled_bytes = bytes + (u->watch == u->activity->watch ? u->unsampled_bytes : 0);
 	u->watch = u->activity->watch;
@@ -79,7 +79,7 @@ static bool may_change(struct text name)
 	return name.bytes == 6 && (text_is(name, "select") || text_is(name, "client"));
 }
 
-static void add_change(struct usage *u, const struct framer *f, struct text head)
+static void add_change(struct gauge *u, const struct framer *f, struct text head)
 {
 	struct text name = framer_word(f, 0);
 	struct change c = { .number = u->commands };
@@ -103,7 +103,7 @@ static void add_change(struct usage *u, const struct framer *f, struct text head
 }
 
 /* The server has not checked the user of a login that MULTI has queued. */
-static void end_change(struct usage *u, const struct framer *reply)
+static void end_change(struct gauge *u, const struct framer *reply)
 {
 	const struct change *c = (const struct change *)u->changes.data;
 	bool is_queued = reply->type == '+' && reply->bytes == strlen("+QUEUED\r\n");
@@ -127,12 +127,12 @@ static void end_change(struct usage *u, const struct framer *reply)
 
 /* ---- commands ---- */
 
-static struct batch *batch_at(const struct usage *u, size_t offset)
+static struct batch *batch_at(const struct gauge *u, size_t offset)
 {
 	return offset < u->batches.bytes ? (struct batch *)(u->batches.data + offset) : NULL;
 }
 
-static void keep_head(struct usage_head *to, struct text head)
+static void keep_head(struct gauge_head *to, struct text head)
 {
 	to->bytes = (uint32_t)min_u64(head.bytes, sizeof(to->data));
 	memcpy(to->data, head.data, to->bytes);
@@ -150,7 +150,7 @@ static bool may_block(struct text name)
 	return first == 'x' && (text_is(name, "xread") || text_is(name, "xreadgroup"));
 }
 
-static void add_to_batch(struct usage *u, const struct framer *f, struct text head)
+static void add_to_batch(struct gauge *u, const struct framer *f, struct text head)
 {
 	bool blocks = may_block(framer_word(f, 0));
 	struct batch *b =
@@ -171,7 +171,7 @@ static void add_to_batch(struct usage *u, const struct framer *f, struct text he
 	b->end = ++u->commands;
 }
 
-void usage_take_input(struct usage *u, size_t bytes, uint64_t arrived_ns)
+void gauge_take_input(struct gauge *u, size_t bytes, uint64_t arrived_ns)
 {
 	if (!u->activity)
 		return;
@@ -180,13 +180,13 @@ void usage_take_input(struct usage *u, size_t bytes, uint64_t arrived_ns)
 	add_traffic(u, bytes);
 }
 
-void usage_take_partial(struct usage *u, const struct framer *f, struct text input)
+void gauge_take_partial(struct gauge *u, const struct framer *f, struct text input)
 {
 	if (f->bytes <= input.bytes)
 		keep_head(&u->partial, text_from(input, input.bytes - f->bytes));
 }
 
-void usage_take_command(struct usage *u, const struct framer *f, struct text input)
+void gauge_take_command(struct gauge *u, const struct framer *f, struct text input)
 {
 	if (!u->activity)
 		return;
@@ -208,7 +208,7 @@ void usage_take_command(struct usage *u, const struct framer *f, struct text inp
 
 /* ---- replies ---- */
 
-void usage_take_reply(struct usage *u, const struct framer *f)
+void gauge_take_reply(struct gauge *u, const struct framer *f)
 {
 	if (u->replies == u->commands) /* such as the reply to a protocol error */
 		return;
@@ -219,14 +219,14 @@ void usage_take_reply(struct usage *u, const struct framer *f)
 	u->row->count.errors += framer_is_error(f);
 }
 
-void usage_skip_replies(struct usage *u)
+void gauge_skip_replies(struct gauge *u)
 {
 	if (u->activity)
 		row_of(u)->count.commands += u->commands - u->replies;
 	u->replies = u->commands;
 }
 
-void usage_take_output(struct usage *u, size_t bytes, uint64_t end, uint64_t now_ns)
+void gauge_take_output(struct gauge *u, size_t bytes, uint64_t end, uint64_t now_ns)
 {
 	if (!u->activity)
 		return;
@@ -242,7 +242,7 @@ void usage_take_output(struct usage *u, size_t bytes, uint64_t end, uint64_t now
 	}
 }
 
-static void count_time(struct usage *u, const struct batch *b, uint64_t now_ns)
+static void count_time(struct gauge *u, const struct batch *b, uint64_t now_ns)
 {
 	uint64_t lasted_ns = saturating_sub(now_ns, b->began_ns);
 	struct activity_user *row = row_of(u);
@@ -260,7 +260,7 @@ static void count_time(struct usage *u, const struct batch *b, uint64_t now_ns)
 	}
 }
 
-void usage_release(struct usage *u, uint64_t ready, uint64_t now_ns)
+void gauge_release(struct gauge *u, uint64_t ready, uint64_t now_ns)
 {
 	for (; u->released < u->answered; u->released += sizeof(struct batch)) {
 		const struct batch *b = batch_at(u, u->released);
@@ -278,9 +278,9 @@ void usage_release(struct usage *u, uint64_t ready, uint64_t now_ns)
 	u->released = 0;
 }
 
-void usage_free(struct usage *u)
+void gauge_free(struct gauge *u)
 {
 	buffer_free(&u->batches);
 	buffer_free(&u->changes);
-	*u = (struct usage) { 0 };
+	*u = (struct gauge) { 0 };
 }
