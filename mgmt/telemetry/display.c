@@ -87,11 +87,6 @@ static bool has_any_prefix(const char *text, const char *const *words)
 	return false;
 }
 
-bool display_needs_redaction(const char *event)
-{
-	return strcmp(event, "operator") == 0 || strcmp(event, DELETION_EVENT_NAME) == 0;
-}
-
 const char *display_redacted(const char *text, char out[DISPLAY_REDACTED_BYTES])
 {
 	static const char *const about_nodes[] = { "member ", "leader ", "cluster ", "node ",
@@ -107,5 +102,19 @@ const char *display_redacted(const char *text, char out[DISPLAY_REDACTED_BYTES])
 		kept += 1 + strspn(command + kept + 1, letters);
 	snprintf(out, DISPLAY_REDACTED_BYTES, "somebody: %.*s%s", (int)min_u64(kept, 150), command,
 		 command[kept] == ' ' ? " ..." : "");
+	return out;
+}
+
+const char *display_public(const char *event, const char *text, char out[DISPLAY_REDACTED_BYTES])
+{
+	const char *private = strstr(text, DISPLAY_PRIVATE);
+
+	if (strcmp(event, "operator") == 0 || strcmp(event, DELETION_EVENT_NAME) == 0)
+		return display_redacted(text, out);
+	if (strcmp(event, "outdated_client") == 0)
+		return "refused a client of an unsupported release";
+	if (strcmp(event, DISPLAY_SLOW_EVENT) != 0 || !private)
+		return text;
+	snprintf(out, DISPLAY_REDACTED_BYTES, "%.*s", (int)(private - text), text);
 	return out;
 }

@@ -37,7 +37,8 @@ const char *display_redacted(const char *text, char out[DISPLAY_REDACTED_BYTES])
 #define DISPLAY_SLOW_EVENT "slow_requests"
 #define DISPLAY_PRIVATE	   "; slowest: "
 
-/* Returns true if events with this name have the form of an "operator" event. */
-bool display_needs_redaction(const char *event);
+/* Returns an event's text without keys, operators and clients' addresses: `text` itself or `out`.
+ */
+const char *display_public(const char *event, const char *text, char out[DISPLAY_REDACTED_BYTES]);
 
 #endif

@@ -132,6 +132,9 @@ def slow_script(lab):
     expect(re.search(r"slowest: eval from 127\.\S+ in db 3: report$", text), text)
     shown = public(lab, "/v1/overview")
     expect("the CPU time" in shown and ": report" not in shown, "the open port omits its key")
+    bundle = lab.ctl("support", "-").out
+    expect(bundle.count("the CPU time") >= 2 and ": report" not in bundle,
+           "so do the events and the log in a support bundle")
 
 
 def stalled_disk(lab):

@@ -24,8 +24,6 @@
 #define ANSWER_MS     3000u
 #define JOURNAL_MS    20000u
 #define LOG_BYTES_MAX (32l << 20) /* read at most this much from the end of a log */
-#define OPERATOR      "name=operator text=\""
-#define DELETION      "name=" DELETION_EVENT_NAME " text=\""
 
 struct support {
 	FILE *out;
@@ -67,14 +65,19 @@ static void copy_log(struct support *s, FILE *log, const char *since)
 	size_t capacity = 0;
 
 	while (getline(&line, &capacity, log) > 0) {
-		const char *kind = strstr(line, DELETION) ? DELETION : OPERATOR;
-		const char *text = strstr(line, kind);
+		const char *event = strstr(line, " name=");
+		char name[32] = "";
+		int at = 0;
+
+		if (event)
+			sscanf(event, " name=%31[a-z_] text=\"%n", name, &at);
+		const char *text = at != 0 ? event + at : NULL;
+		const char *shown = text ? display_public(name, text, redacted) : NULL;
 
 		if (isdigit((unsigned char)line[0]) && strlen(line) > 10 && line[10] == 'T')
 			wanted = strcmp(line, since) >= 0;
-		if (wanted && text)
-			fprintf(s->out, "%.*s%s%s\"\n", (int)(text - line), line, kind,
-				display_redacted(text + strlen(kind), redacted));
+		if (wanted && shown != text)
+			fprintf(s->out, "%.*s%s\"\n", (int)(text - line), line, shown);
 		else if (wanted)
 			fputs(line, s->out);
 	}
@@ -178,8 +181,7 @@ static void add_events(struct support *s, const char *node, const char *socket)
 				   *text = ask_text(e, "text", "");
 
 			fprintf(s->out, "%s %s %s\n", ask_text(e, "time", ""), name,
-				display_needs_redaction(name) ? display_redacted(text, redacted)
-							      : text);
+				display_public(name, text, redacted));
 		}
 		more = json_is_true(json_object_get(answer, "more")) &&
 		       ask_number(answer, "last") > after;

@@ -146,13 +146,13 @@ static json_t *newest_events(const struct events *events, bool redacted)
 	json_array_foreach(list, i, event)
 	{
 		const char *whole = json_string_value(json_object_get(event, "text"));
-		const char *private = strstr(whole, DISPLAY_PRIVATE);
 		const char *name = json_string_value(json_object_get(event, "event"));
+		const char *shown = redacted ? display_public(name, whole, text) : whole;
 
-		if (redacted && private && strcmp(name, DISPLAY_SLOW_EVENT) == 0)
-			api_set(event, "text", json_stringn(whole, (size_t)(private - whole)));
-		if (redacted && display_needs_redaction(name))
-			api_set(event, "text", json_string(display_redacted(whole, text)));
+		if (shown == whole)
+			continue;
+		api_set(event, "text", json_string(shown));
+		api_set(event, "value", json_string("0"));
 	}
 	return list;
 }
@@ -178,7 +178,11 @@ static json_t *summarize(const struct api_view *view, json_t *status)
 json_t *api_overview(const struct api_view *view, const struct events *events, uint64_t after,
 		     bool redacted)
 {
-	json_t *object = api_answer(CTL_SCHEMA_OVERVIEW), *status = api_status(view);
+	struct api_view shown = *view;
+
+	if (redacted) /* its notice has the client's address */
+		shown.outdated_client.at_ns = 0;
+	json_t *object = api_answer(CTL_SCHEMA_OVERVIEW), *status = api_status(&shown);
 
 	if (redacted) /* the revision lists the addresses of clients that use an old secret */
 		json_object_del(json_object_get(status, "authentication"), "revision");

@@ -187,6 +187,9 @@ static void keys_and_user_names_are_redacted(void **state)
 	(void)state;
 	for (size_t i = 0; i < ARRAY_LEN(cases); i++)
 		assert_string_equal(display_redacted(cases[i][0], out), cases[i][1]);
+	assert_string_equal(display_public("slow_requests", "user a; slowest: get: secret", out),
+			    "user a");
+	assert_null(strstr(display_public("outdated_client", "a client at 10.0.0.5", out), "10."));
 }
 
 /* Gossip that arrived before the daemon started must not count as recent. */
