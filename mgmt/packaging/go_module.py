@@ -22,7 +22,7 @@ FLAGS = """\
 SHARED_SOURCES = {
     "dataplane/auth": "channel crypto crypto_ipsec handshake keyring keyring_text secret_file",
     "dataplane/port": "bundle gso",
-    "replication/core": "edit number slot types value_meta txn/lock txn/program",
+    "replication/core": "crc_long edit number slot types value_meta txn/lock txn/program",
     "replication/core/transfer": "congestion piece_stage pieces",
     "replication/core/wire": "range scan wire",
 }

@@ -222,5 +222,6 @@ UNTIMED = {
     r"CLUSTER \w+|READONLY|READWRITE|ASKING": "The peers accept it only as a Redis Cluster.",
     r"SENTINEL \S+": "The peers accept it only as a Sentinel.",
     r"SCRIPT KILL": "It always replies with an error, because no script is running.",
+    r"SLOWLOG \w+|ACL LOG": "Its reply depends on the slow or refused commands of earlier rows.",
     r"CONFIG REWRITE": "The peers run without a configuration file, and reply with an error.",
 }

@@ -44,7 +44,7 @@ def command_lines(lab):
     for choice in ("adaptive", "spin", "auto"):
         expect(choice in result.err, f"every choice of --idle is named: {result}")
     expect("has no unit" in lab.error("CAIRN-0706", 2, "health", "--wait", "5").err, "a unit")
-    expect("such as 30s" in lab.error("CAIRN-0706", 2, "events", "--since", "yesterday").err, "how")
+    expect("like 03:00" in lab.error("CAIRN-0706", 2, "events", "--since", "soon").err, "how")
     expect("-o json" in lab.error("CAIRN-0702", 2, "status", "--json").err, "the form")
     expect("from 0us to 1h" in lab.error("CAIRN-0706", 2, "health", "--wait", "2000m").err,
            "limits are written as the user writes them")
