@@ -18,8 +18,9 @@ static json_int_t number_of(const json_t *row, const char *field)
 
 static void add(json_t *row, const char *field, uint64_t amount)
 {
-	json_integer_set(json_object_get(row, field),
-			 (json_int_t)((uint64_t)number_of(row, field) + amount));
+	uint64_t sum = (uint64_t)number_of(row, field) + amount;
+
+	json_integer_set(json_object_get(row, field), (json_int_t)sum);
 }
 
 /* Returns "3" for the gateway, and "jobs" or "jobs/3" for a hosted database. */

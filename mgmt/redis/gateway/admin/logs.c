@@ -43,7 +43,7 @@ void logs_join(struct logs *l, struct logs *first)
 
 static void add_word(struct buffer *out, enum visibility visibility, struct text word)
 {
-	uint8_t field[1 + WORD_BYTES + 48] = { visibility };
+	uint8_t field[1 + WORD_BYTES + 48] = { (uint8_t)visibility };
 	size_t bytes = 1 + min_u64(word.bytes, WORD_BYTES);
 
 	memcpy(field + 1, word.data, bytes - 1);
