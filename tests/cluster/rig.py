@@ -94,6 +94,8 @@ class Rig(Lab):
 
     # ---- up ----
 
+    keys_max = 20000
+
     def has(self, command, option=None):
         return command in self.commands and (not option or option in self.commands[command])
 
@@ -104,7 +106,7 @@ class Rig(Lab):
     def start_lab(self):
         if self.isolated:
             isolate(self)
-        args = ["--nodes", self.nodes_count, "--keys", 20000,
+        args = ["--nodes", self.nodes_count, "--keys", self.keys_max,
                 "--wal-bytes", "128MiB" if self.isolated else "512MiB"]
         if self.engine != "hermes":
             if not self.has("lab up", "engine"):

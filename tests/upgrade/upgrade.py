@@ -32,6 +32,8 @@ OLD, NEW = "0.7.0", "0.8.0"  # the cluster versions
 class Cluster(Rig):
     """Begins with the programs of the old release."""
 
+    keys_max = 200000  # the Redis clients add keys for as long as the upgrade takes
+
     def __init__(self, old, new, engine, nodes=3):
         super().__init__(old, nodes=nodes, engine=engine)
         self.old, self.new = old, new

@@ -131,7 +131,7 @@ def page(lab):
     browser.press("Enter", "\r")
     expect(browser.value("paused"), "the first thing that a keyboard reaches pauses it")
     browser.press("Enter", "\r")
-    for _ in range(2):
+    for _ in range(4):  # past the links to the other nodes and the table
         browser.press("Tab")
     browser.press("ArrowLeft")
     expect(browser.value("CURVES[0].back") == 1, "arrow keys go back on a curve")
