@@ -17,9 +17,11 @@ import argparse
 import re
 import resource
 import shutil
+import subprocess
 from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager
 from dataclasses import replace
+from pathlib import Path
 from typing import Any
 
 from benchlib import command
@@ -55,6 +57,8 @@ def parse_arguments() -> argparse.Namespace:
     parser.add_argument("--peers", type=command.names("peer", PEERS), metavar="NAME,...",
                         default=[name for name in PEERS if shutil.which(f"{name}-server")],
                         help="default: those of redis and valkey that are installed")
+    parser.add_argument("--save", type=Path, metavar="FILE",
+                        help="add the rows to this file, such as .build/breadth.json")
     return parser.parse_args()
 
 
@@ -109,8 +113,9 @@ def main() -> int:
         raise Failed("neither redis-server nor valkey-server is installed")
     _, files_max = resource.getrlimit(resource.RLIMIT_NOFILE)
     resource.setrlimit(resource.RLIMIT_NOFILE, (files_max, files_max))  # for the subscribers
-    print(f"Engine {args.engine}, {args.reads} reads, writes to {DISKS[args.engine]}; seed "
-          f"{args.seed}; {args.rounds} rounds; {command.machine()}\n", flush=True)
+    setup = (f"Engine {args.engine}, {args.reads} reads, writes to {DISKS[args.engine]}; seed "
+             f"{args.seed}; {command.machine()}")
+    print(f"{setup}; {args.rounds} rounds\n", flush=True)
     found: list[Result] = []
     try:
         with Workspace(args.build, args.dir) as work:
@@ -120,6 +125,10 @@ def main() -> int:
                     command.progress(f"{len(found)}/{len(names)} " + ": ".join(result.cells()[:2]))
     finally:  # an interrupted run still reports its rows
         print(results.table(found))
+        if args.save:
+            version = subprocess.check_output([f"{args.build}/mgmt/cairnd", "--version"], text=True)
+            build = f"{Path(args.build).name} build of Cairn {version.split()[1]}"
+            results.save(args.save, f"{setup}; {build}", found)
     return int(any(result.failure for result in found))
 
 

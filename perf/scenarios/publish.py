@@ -17,9 +17,11 @@ from benchlib.paired import Measured, Series, Table, number
 from benchlib.rounds import ratios, spread
 from benchlib.servers import ROOT
 from benchlib.workspace import Failed
+from breadthlib import published, results
 
 RESULTS = "docs/reference/results"
-PAGES = ("README.md", "docs/reference/benchmarks.md", "docs/development/performance.md")
+PAGES = ("README.md", "docs/reference/benchmarks.md", "docs/development/performance.md",
+         "docs/reference/slower-operations.md")
 COMMANDS = {"comparison": "compare --rows all", "per-core": "bench per-core",
             "transactions": "transactions", "read-modes": "read-modes",
             **{f"latency/{part}": f"latency {part}" for part in latency.PARTS}}
@@ -256,20 +258,28 @@ def render(tables: dict[str, Table]) -> tuple[dict[str, str], dict[str, str]]:
     return blocks, pictures
 
 
+def find_results(root: Path, source: Path, name: str, how: str) -> Path:
+    fresh, stored = source / f"{name}.json", root / RESULTS / f"{name}.json"
+    if not fresh.exists() and not stored.exists():
+        raise Failed(f"{fresh} is missing; run ./quickstart {how}")
+    return fresh if fresh.exists() else stored
+
+
 def generate(root: Path, source: Path) -> dict[Path, str]:
     """Return the contents of every generated file. `source` may replace any of the results."""
     files, tables = {}, {}
     for name, how in COMMANDS.items():
-        stored = root / RESULTS / f"{name}.json"
-        path = fresh if (fresh := source / f"{name}.json").exists() else stored
-        if not path.exists():
-            raise Failed(f"{fresh} is missing; run ./quickstart {how}")
+        path = find_results(root, source, name, how)
         tables[name] = table = paired.load(str(path))
-        files[stored] = table.dump()
+        files[root / RESULTS / f"{name}.json"] = table.dump()
         for problem in filter(None, [paired.warning(table.others()), *(
                 f"{row.name}: {row.fault}" for row in table.rows if row.fault)]):
             command.progress(f"warning: {path}: {problem}")
     blocks, pictures = render(tables)
+    setup, rows = results.load(find_results(root, source, "breadth",
+                                            "breadth --save .build/breadth.json"))
+    files[root / RESULTS / "breadth.json"] = results.dump(setup, rows)
+    blocks |= {"losses": published.summary(rows), "slower": published.tables(setup, rows)}
     files |= {root / RESULTS / f"{name}.svg": text for name, text in pictures.items()}
 
     def replace(found: re.Match[str]) -> str:

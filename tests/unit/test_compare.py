@@ -28,6 +28,7 @@ from benchlib.servers import ALL, MAJORITY, Redis, Server
 from benchlib.survey import Result
 from benchlib.systems import NOTES, Load, System, Systems
 from benchlib.workspace import Failed, Mark, Sample, Workspace, core_sample, outcome, sample
+from breadthlib import results
 
 S = 1_000_000_000
 SVG = "{http://www.w3.org/2000/svg}"
@@ -332,7 +333,7 @@ class Publishing(unittest.TestCase):
         (self.root / publish.RESULTS / "latency").mkdir(parents=True)
         (self.root / "latency").mkdir()
         (self.root / "docs/development").mkdir()
-        for page, block in zip(publish.PAGES, ("headlines", "comparison", "targets")):
+        for page, block in zip(publish.PAGES, ("headlines", "comparison", "targets", "slower")):
             (self.root / page).write_text(self.PAGE.format(block))
         for name in publish.COMMANDS:
             (self.root / f"{name}.json").write_text(measured([paired.Row(row, row.title(), "", [
@@ -340,6 +341,9 @@ class Publishing(unittest.TestCase):
                 for row, rates in (("fast", (2000, 3000, 4000)), ("slow", (500, 500, 500)),
                                    ("broken", [Failed("a < b")]))]).dump())
         (self.root / "latency/lone.json").write_text(lone_table().dump())
+        for name, secs in ("SET", 1.0), ("GET", 9.0), ("DEL", 6.0), ("GET", 2.9):
+            results.save(self.root / "breadth.json", "Setup", [
+                results.Result(f"gateway: {name}", {"Cairn": [secs], "Redis": [2.0]})])
 
     def generate(self, source):
         with contextlib.redirect_stderr(io.StringIO()):
@@ -347,9 +351,10 @@ class Publishing(unittest.TestCase):
 
     def test_pages_show_good_and_bad_results(self):
         files = self.generate(self.root)
-        readme, benchmarks, targets = (files[self.root / page] for page in publish.PAGES)
+        readme, benchmarks, targets, slower = (files[self.root / page] for page in publish.PAGES)
         self.assertRegex(readme,
                          r"(?s)^Kept.*-->\n\n- .*read takes 4.00 µs.*\n\n<!-- end -->\nKept")
+        self.assertEqual(re.findall(r"\| ([A-Z]{3}) \| (\S+)", slower), [("DEL", "3.00")])
         self.assertIn("| at most 0.125 | met |", targets)
         self.assertIn("| Fast |  | 3,000 | 1,000 | Redis | 3.00 (2.00 to 4.00) |", benchmarks)
         self.assertIn("| 0.50 (0.50 to 0.50) |", benchmarks)

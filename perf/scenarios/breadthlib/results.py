@@ -1,7 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 """Samples, ratios and the table."""
+import json
 import statistics
-from dataclasses import dataclass, field
+from dataclasses import asdict, dataclass, field
+from pathlib import Path
 
 from benchlib.rounds import ratios, spread
 
@@ -47,3 +49,23 @@ def table(results: list[Result]) -> str:
     lines = [head, ["---"] * len(head),
              *(result.cells() for result in sorted(results, key=badness, reverse=True))]
     return "\n".join(f"| {' | '.join(cells)} |" for cells in lines)
+
+
+def load(path: Path) -> tuple[str, list[Result]]:
+    """Return the description of the setup, and the rows."""
+    found = json.loads(path.read_text(encoding="utf-8"))
+    return found["setup"], [Result(**row) for row in found["rows"]]
+
+
+def dump(setup: str, results: list[Result]) -> str:
+    rows = (json.loads(json.dumps(asdict(result)), parse_float=lambda x: float(f"{float(x):.4g}"))
+            for result in results)
+    lines = ",\n".join(json.dumps(row) for row in rows)
+    return f'{{"setup": {json.dumps(setup)}, "rows": [\n{lines}\n]}}\n'
+
+
+def save(path: Path, setup: str, results: list[Result]) -> None:
+    """The file keeps its other rows if they were measured with the same setup."""
+    old_setup, old = load(path) if path.exists() else ("", [])
+    rows = {result.name: result for result in (old if old_setup == setup else []) + results}
+    path.write_text(dump(setup, list(rows.values())), encoding="utf-8")
