@@ -4,7 +4,10 @@
 
 #include "dataplane/telemetry/activity.h"
 
-/* Creates the file anew, and maps it until the process exits. Returns NULL and sets errno. */
+/*
+ * Replaces any existing file with a new one, which stays mapped until the process exits. On
+ * failure, returns NULL and sets errno.
+ */
 struct activity_region *activity_file_create(const char *path, uint32_t slot_count);
 
 #endif
