@@ -46,6 +46,7 @@ struct blockdev {
 	_Atomic int event;  /* blockdev_file_event; -1: nobody has asked */
 	bool no_dsync_flag; /* write and fdatasync: the medium has no use for RWF_DSYNC */
 	enum backend backend;
+	uint64_t written_end;
 	uint32_t in_flight;
 	uint32_t finished_count; /* transfers not yet polled */
 	struct blockdev_completion finished[BLOCKDEV_DEPTH];
@@ -446,11 +447,17 @@ int blockdev_write(struct blockdev *dev, uint64_t token, const void *data, uint3
 {
 	if (dev->read_only)
 		return -EROFS;
+	dev->written_end = max_u64(dev->written_end, offset + bytes);
 	return start(dev, &(struct io_transfer) { .token = token,
 						  .data = (void *)(uintptr_t)data,
 						  .bytes = bytes,
 						  .offset = offset,
 						  .write = true });
+}
+
+uint64_t blockdev_file_written_end(const struct blockdev *dev)
+{
+	return dev->written_end;
 }
 
 static uint64_t now_ns(void)

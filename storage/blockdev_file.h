@@ -37,6 +37,17 @@ struct blockdev_file_options {
 int blockdev_file_create(const char *path, uint64_t bytes);
 
 /*
+ * The same in two steps, for a file whose start is written at once. An allocated file reads as
+ * zeros, but the first write to each block is slow. blockdev_file_fill therefore writes zeros from
+ * `at`, normally blockdev_file_written_end, to the end. It leaves a block device unchanged.
+ */
+int blockdev_file_allocate(const char *path, uint64_t bytes);
+int blockdev_file_fill(const char *path, uint64_t at);
+
+/* Returns the offset after the highest byte that has been written since the file was opened. */
+uint64_t blockdev_file_written_end(const struct blockdev *dev);
+
+/*
  * blockdev_file_rename: gives a closed file its final name, durably. 0; -EEXIST: something has that
  * name, untouched; or another negative errno.
  */

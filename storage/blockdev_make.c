@@ -63,15 +63,23 @@ static void set_direct(int fd, bool direct)
 		(void)fcntl(fd, F_SETFL, direct ? flags | O_DIRECT : flags & ~O_DIRECT);
 }
 
+/* Where supported, this gives contiguous extents and detects a full disk early. */
+static int allocate(int fd, uint64_t at, uint64_t end)
+{
+	if (fallocate(fd, 0, (off_t)at, (off_t)(end - at)) == 0)
+		return 0;
+	const bool is_unsupported = errno == EOPNOTSUPP || errno == ENOSYS;
+
+	return is_unsupported && ftruncate(fd, (off_t)end) == 0 ? 0 : -errno;
+}
+
 /* Durably zero-fills the file from `at` to `end`. */
 static int fill(int fd, uint64_t at, uint64_t end)
 {
-	int rc = 0;
+	int rc = at < end ? allocate(fd, at, end) : 0;
 
-	/* Where supported, this gives contiguous extents and detects a full disk early. */
-	if (fallocate(fd, 0, (off_t)at, (off_t)(end - at)) < 0 && errno != EOPNOTSUPP &&
-	    errno != ENOSYS)
-		return -errno;
+	if (rc < 0)
+		return rc;
 	set_direct(fd, true);
 	rc = write_zeros(fd, at, end);
 	if (rc == -EINVAL) { /* O_DIRECT may be rejected only at the first write */
@@ -81,7 +89,7 @@ static int fill(int fd, uint64_t at, uint64_t end)
 	return rc == 0 && fsync(fd) < 0 ? -errno : rc;
 }
 
-int blockdev_file_create(const char *path, uint64_t bytes)
+static int create(const char *path, uint64_t bytes, int (*prepare)(int, uint64_t, uint64_t))
 {
 	int fd, rc;
 
@@ -91,12 +99,37 @@ int blockdev_file_create(const char *path, uint64_t bytes)
 	if (fd < 0)
 		return -errno;
 	medium_prepare(fd);
-	rc = fill(fd, 0, bytes);
+	rc = prepare(fd, 0, bytes);
 	close(fd);
 	if (rc == 0)
 		rc = sync_directory(path);
 	if (rc < 0)
 		unlink(path);
+	return rc;
+}
+
+int blockdev_file_create(const char *path, uint64_t bytes)
+{
+	return create(path, bytes, fill);
+}
+
+int blockdev_file_allocate(const char *path, uint64_t bytes)
+{
+	return create(path, bytes, allocate);
+}
+
+int blockdev_file_fill(const char *path, uint64_t at)
+{
+	const int fd = open(path, O_RDWR | O_CLOEXEC);
+	struct stat st;
+
+	if (fd < 0)
+		return -errno;
+	int rc = fstat(fd, &st) < 0 ? -errno : 0;
+
+	if (rc == 0 && S_ISREG(st.st_mode))
+		rc = fill(fd, at, (uint64_t)st.st_size);
+	close(fd);
 	return rc;
 }
 

@@ -131,11 +131,11 @@ static void warn_clients(const struct superblock *sb)
 		shards, needs >> 20, sb->device_bytes >> 20, 4 * needs >> 20);
 }
 
-/* Create a zero-filled file, or a symbolic link to the device, which need not be erased. */
+/* Allocate a file, or create a symbolic link to the device, which need not be erased. */
 static int create_backing(const struct cairnutil_options *o, const char *path, uint16_t stream)
 {
 	if (o->device_count == 0)
-		return blockdev_file_create(path, o->wal_bytes);
+		return blockdev_file_allocate(path, o->wal_bytes);
 	return symlink(o->device[stream], path) < 0 ? -errno : 0;
 }
 
@@ -270,8 +270,15 @@ static int create_logs(const struct cairnutil_options *o)
 	}
 	if (rc == 0 && o->has_load_as_of)
 		rc = load_backup(o, &l);
-	for (uint16_t i = 0; i < l.log_count; i++)
+	for (uint16_t i = 0; i < l.log_count; i++) {
+		const uint64_t written_end = blockdev_file_written_end(l.log[i]);
+
 		blockdev_file_close(l.log[i]);
+		streams_path(o->data, i, path);
+		temporary_path(o, i, next);
+		error = rc == 0 ? blockdev_file_fill(next, written_end) : 0;
+		rc = error ? fail_format(path, error) : rc;
+	}
 	for (uint16_t i = 0; rc == 0 && i < l.log_count; i++) {
 		streams_path(o->data, i, path);
 		temporary_path(o, i, next);
