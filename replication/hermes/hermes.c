@@ -291,19 +291,6 @@ static void dequeue_to_front(struct replica *r, struct entry *e)
 	e->op = index;
 }
 
-/* await_valid: the front waits on an Invalid key; its timer replays it, if need be. */
-static void await_valid(struct replica *r, struct entry *e, struct op *op)
-{
-	/* Replayers are spread, so that one of them usually gets there first. */
-	uint64_t delay = view_orphan(r, e) ? 0 : r->config.replay_ns;
-
-	if (delay != 0) /* the coordinator needs a round trip, and may have to retransmit */
-		delay = max_u64(delay, 2 * congestion_timeout_ns(r->limits.worst_path));
-	delay += delay / 8 * ((e->hash + r->config.node) % r->config.node_count);
-	op->attempts = 0;
-	timer_arm(r, op, delay);
-}
-
 /* If a read is next in a Valid key's queue, it swaps places with the update at the front. */
 static struct op *yield_to_read(struct replica *r, struct entry *e, struct op *op)
 {
@@ -330,7 +317,7 @@ static void run_queue(struct replica *r, struct entry *e, struct actions *a)
 				return;
 			dequeue_to_front(r, e);
 			if (e->state == HERMES_INVALID)
-				await_valid(r, e, front(r, e));
+				hermes_await_valid(r, e, front(r, e));
 		}
 		op = front(r, e);
 		if (e->state != HERMES_VALID || op_started(op))
@@ -458,7 +445,7 @@ static enum step_next commit_overtaken(struct replica *r, struct entry *e, struc
 		release_front(r, e, op);
 	} else {
 		stop_replicating(r, op);
-		await_valid(r, e, op);
+		hermes_await_valid(r, e, op);
 	}
 	hermes_run(r, e, a);
 	return op_left(r);
@@ -636,7 +623,7 @@ static void abort_update(struct replica *r, struct op *op, const struct wire_mes
 	r->counters.rmw_aborts += op_started(op);
 	op->ts = (struct op_ts) { 0, 0 };
 	stop_replicating(r, op);
-	await_valid(r, op->entry, op);
+	hermes_await_valid(r, op->entry, op);
 }
 
 /* save_value: a PUT may have to run again after its value was overwritten: keep it. */

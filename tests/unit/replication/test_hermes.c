@@ -410,6 +410,39 @@ static void cc2_lost_val_is_replayed(void **state)
 		rig_holds(n, KEY, HERMES_VALID, 2, "one");
 }
 
+static void put_and_lose_vals(uint8_t key, uint64_t id)
+{
+	rig_put(0, key, id, "x");
+	rig_deliver(WIRE_INV, 0, 1);
+	rig_deliver(WIRE_INV, 0, 2);
+	for (uint8_t n = 0; n < NODES; n++)
+		rig_durable(n);
+	rig_deliver(WIRE_ACK, 1, 0);
+	rig_deliver(WIRE_ACK, 2, 0);
+	rig_drop_all();
+}
+
+static void only_the_first_read_waits_for_lost_vals(void **state)
+{
+	(void)state;
+	put_and_lose_vals(0, 1);
+	put_and_lose_vals(1, 2);
+	rig_tick(1, 30);
+	rig_get(1, 0, 3);
+	rig_tick(1, 2);
+	rig_holds(1, 0, HERMES_INVALID, 2, "x");
+	rig_tick(1, 28);
+	rig_settle();
+	rig_answered(3, STATUS_OK, 2);
+
+	put_and_lose_vals(2, 4);
+	rig_get(1, 1, 5);
+	rig_get(1, 2, 6);
+	rig_tick(1, 2);
+	rig_holds(1, 1, HERMES_REPLAY, 2, "x");
+	rig_holds(1, 2, HERMES_INVALID, 2, "x");
+}
+
 /* Nobody else will send the VAL: whoever waits for it need not wait for the replay timer, too. */
 static void a_dead_writers_update_is_replayed_at_once(void **state)
 {
@@ -870,6 +903,7 @@ int main(void)
 		CASE(lost_inv_is_sent_again),
 		CASE(cc1_val_before_inv_is_ignored_then_replayed),
 		CASE(cc2_lost_val_is_replayed),
+		CASE(only_the_first_read_waits_for_lost_vals),
 		CASE(a_dead_writers_update_is_replayed_at_once),
 		CASE(cc3_duplicate_inv_keeps_the_key_valid),
 		CASE(cc4_a_replayer_completes_my_write),
