@@ -125,12 +125,11 @@ void gateway_run(struct gateway *g)
 
 uint64_t gateway_due_ns(const struct gateway *g)
 {
-	const struct queues *q = &g->queues;
+	const bool has_connections = !list_is_empty(&g->ready) || !list_is_empty(&g->later);
+	const bool has_keys = queue_is_due(&g->queues) || queue_is_due(&g->flush_queues);
+	const bool has_commands = direct_is_due(g) || executor_is_due(&g->executor);
 
-	if (!list_is_empty(&g->ready) || !list_is_empty(&g->later) || !list_is_empty(&q->urgent) ||
-	    direct_is_due(g) || executor_is_due(&g->executor) ||
-	    !list_is_empty(&g->flush_queues.ready) || budget_is_spent(&g->budget) ||
-	    (!list_is_empty(&q->ready) && q->active < BACKEND_OPERATIONS_MAX))
+	if (has_connections || has_keys || has_commands || budget_is_spent(&g->budget))
 		return 0;
 	return min_u64(alarm_next_ns(&g->alarms), bus_due_ns(&g->pubsub.bus));
 }

@@ -141,4 +141,12 @@ void queue_release(struct queue_hold *hold);
  */
 void queue_run(struct queues *all);
 
+/* Returns whether queue_run() would start a queue. */
+static inline bool queue_is_due(const struct queues *all)
+{
+	const bool has_free_operation = all->active < BACKEND_OPERATIONS_MAX;
+
+	return !list_is_empty(&all->urgent) || (!list_is_empty(&all->ready) && has_free_operation);
+}
+
 #endif

@@ -94,6 +94,23 @@ static void test_a_small_flush_waits_for_no_timer(void **state)
 	talk(&b, "dbsize;select 1;dbsize", ":0 ;+OK;:0 ");
 }
 
+/* The rig has too few shards to use all operations, so the test takes them. */
+static void test_a_flush_sleeps_while_its_deletes_wait(void **state)
+{
+	struct gateway *g = &rig->gateway[0];
+
+	(void)state;
+	fill();
+	say(&a, "flushdb");
+	await_first_delete();
+	g->flush_queues.active += BACKEND_OPERATIONS_MAX;
+	rig_run(rig, 50);
+	assert_false(list_is_empty(&g->flush_queues.ready));
+	assert_true(gateway_due_ns(g) > g->alarms.now_ns);
+	g->flush_queues.active -= BACKEND_OPERATIONS_MAX;
+	talk(&a, "dbsize", "+OK;:0 ");
+}
+
 static void test_a_flush_on_a_slow_disk_gives_notice(void **state)
 {
 	(void)state;
@@ -368,6 +385,7 @@ int main(void)
 		TEST(test_a_scan_outlives_its_node),
 		TEST(test_dbsize_counts_one_database),
 		TEST(test_a_small_flush_waits_for_no_timer),
+		TEST(test_a_flush_sleeps_while_its_deletes_wait),
 		TEST(test_a_flush_on_a_slow_disk_gives_notice),
 		TEST(test_no_rename_or_copy_survives_a_flush),
 		TEST(test_a_flush_waits_for_a_lagging_node),
