@@ -115,6 +115,8 @@ static bool is_aof_manifest(struct cairn_bytes start)
 {
 	char line[LOOK_BYTES], type;
 
+	if (start.bytes < 4 || memcmp(start.data, "file", 4) != 0) /* listings test every key */
+		return false;
 	snprintf(line, sizeof(line), "%.*s", (int)min_u64(start.bytes, LOOK_BYTES),
 		 (const char *)start.data);
 	return !strchr(line, '\t') && sscanf(line, "file %*s seq %*u type %c", &type) == 1;
@@ -140,7 +142,7 @@ const struct foreign_file *foreign_file(struct cairn_bytes start)
 	for (size_t i = 0; i < ARRAY_LEN(marks); i++) {
 		const struct mark *m = &marks[i];
 
-		if (start.bytes < (size_t)m->at + m->count ||
+		if (start.bytes < (size_t)m->at + m->count || p[m->at] != m->bytes[0] ||
 		    memcmp(p + m->at, m->bytes, m->count) != 0)
 			continue;
 		if (!m->zero || memchr(p, 0, min_u64(start.bytes, LOOK_BYTES)))
