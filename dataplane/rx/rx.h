@@ -28,7 +28,7 @@ struct rx_backlog {
 	uint32_t retries;    /* failed attempts to handle the first frame */
 	struct wait_frame {
 		uint32_t bytes;
-		bool whole; /* none of its messages has been handled */
+		bool whole; /* also repeat the messages that need no log space */
 		uint8_t data[NETDEV_FRAME_MAX];
 	} frame[WAIT_FRAMES]; /* rarely used; need not be zeroed */
 };

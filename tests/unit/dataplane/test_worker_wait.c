@@ -26,7 +26,7 @@
 static char large[VALUE_BYTES_MAX + 1];
 
 /* Creates a cluster whose logs have one batch in addition to the one being written. */
-static uint64_t make(uint8_t engine, uint8_t nodes)
+static uint64_t make_with_batch(uint8_t engine, uint8_t nodes, uint32_t batch_bytes)
 {
 	uint64_t session;
 
@@ -34,6 +34,8 @@ static uint64_t make(uint8_t engine, uint8_t nodes)
 	rig_make(nodes, 1);
 	rig_engine = ENGINE_HERMES;
 	rig.node[0].config.wal.batches_in_flight_max = 1;
+	if (batch_bytes != 0)
+		rig.node[0].config.wal.batch_bytes_max = batch_bytes;
 	rig.node[0].config.session_window = 256;
 	for (uint8_t n = 0; n < nodes; n++)
 		rig.node[n].config.store.keys_max = 2048;
@@ -45,6 +47,11 @@ static uint64_t make(uint8_t engine, uint8_t nodes)
 	session = open_session(0, 1, 1);
 	memset(large, 'x', VALUE_BYTES_MAX);
 	return session;
+}
+
+static uint64_t make(uint8_t engine, uint8_t nodes)
+{
+	return make_with_batch(engine, nodes, 0);
 }
 
 /* Stalls one write of node 0 for this duration, or a small multiple of it. */
@@ -144,6 +151,45 @@ static void acknowledgements_are_processed(void **state)
 	rig_end();
 }
 
+static bool has_reply(uint64_t id)
+{
+	for (uint32_t i = 0; i < rig.replies; i++)
+		if (rig.reply[i].id == id)
+			return true;
+	return false;
+}
+
+/* At the end of a segment, the log stops accepting records in the middle of a burst. */
+static void a_full_log_loses_no_read(void **state)
+{
+	enum { FRAMES = 8, ROUNDS = 200 };
+	uint64_t session =
+		make_with_batch(*state ? ENGINE_RAFT : ENGINE_HERMES, 1, BLOCKDEV_TRANSFER_MAX);
+	uint64_t id = FIRST;
+	char key[16];
+
+	for (uint32_t round = 0; round < ROUNDS; round++) {
+		const struct wire_message busy = message(WIRE_PUT, id++, "in flight", "v");
+		const uint64_t first = id;
+
+		rig.replies = 0;
+		sim_disk_slow(rig.node[0].disk, 50, rig.now_ns + MS);
+		ask(0, session, &busy, 1);
+		rig_turn(10 * RIG_TURN_NS);
+		for (uint32_t i = 0; i < FRAMES; i++, id += 2) {
+			snprintf(key, sizeof(key), "key%u", i);
+			const struct wire_message pair[] = { message(WIRE_PUT, id, key, large),
+							     message(WIRE_GET, id + 1, "k", "") };
+
+			ask(0, session, pair, 2);
+		}
+		rig_turn(10 * MS);
+		for (uint64_t expected = first; expected < id; expected++)
+			assert_true(has_reply(expected));
+	}
+	rig_end();
+}
+
 /* Clients get an error while the disk hangs. Earlier updates complete when it recovers. */
 static void hung_disk_returns_busy(void **state)
 {
@@ -174,6 +220,8 @@ int main(void)
 		cmocka_unit_test(reads_need_no_log_space),
 		cmocka_unit_test_prestate(reads_need_no_log_space, &rig), /* with Raft */
 		cmocka_unit_test(acknowledgements_are_processed),
+		cmocka_unit_test(a_full_log_loses_no_read),
+		cmocka_unit_test_prestate(a_full_log_loses_no_read, &rig),
 		cmocka_unit_test(hung_disk_returns_busy),
 		cmocka_unit_test_prestate(hung_disk_returns_busy, &rig),
 	};
