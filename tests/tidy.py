@@ -146,7 +146,7 @@ MAY_ALLOC |= {f"dataplane/client/core/log/clog{part}.c"
               for part in ("", "_append", "_chain", "_range", "_read", "_snapshot",
                            "_sweep")}
 MAY_ALLOC |= {f"dataplane/client/handle/{part}_api.c" for part in ("lease", "session")}
-MAY_ALLOC |= {"dataplane/client/handle/long_compare.c"}
+MAY_ALLOC |= {"dataplane/client/handle/connect.c", "dataplane/client/handle/long_compare.c"}
 MAY_ALLOC |= {f"dataplane/client/core/lease/lease{part}.c"
               for part in ("", "_expirer", "_group", "_list", "_ops", "_queue")}
 MAY_ALLOC |= {f"dataplane/client/bridge/bridge{part}.c" for part in
@@ -156,7 +156,7 @@ MAY_PRINT = {"dataplane/client/examples/example.c",  # programs, for readers of 
              "dataplane/client/examples/example_dpdk.c", "dataplane/client/examples/example_log.c",
              "dataplane/client/examples/example_lock.c", "dataplane/client/examples/example_txn.c"}
 MAY_CLOCK = {"dataplane/client/handle/credential_file.c", "dataplane/client/handle/txn_api.c",
-             "dataplane/client/handle/session_api.c",
+             "dataplane/client/handle/session_api.c", "dataplane/client/handle/connect.c",
              "dataplane/poller.c", "dataplane/port/idle.c", "dataplane/port/netdev_dpdk.c",
              "dataplane/client/handle/client.c", "dataplane/client/examples/example_lock.c",
              "storage/blockdev_file.c"}

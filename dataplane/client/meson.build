@@ -17,6 +17,7 @@ client_core_dep = declare_dependency(link_with: client_core_lib, include_directo
   dependencies: auth_dep)
 
 cairn_sources = files('handle/client.c', 'handle/credential_file.c', 'handle/datagrams.c', 'handle/gso.c', 'handle/rings.c', 'handle/shm_link.c', 'handle/endpoint.c', 'handle/sync_api.c', 'handle/lookup.c', 'handle/must.c', 'handle/server_list.c', 'handle/scan.c', 'handle/text.c',
+  'handle/connect.c', 'handle/counters.c',
   'handle/known_nodes.c', 'handle/local_limit.c', 'handle/lock_list.c', 'handle/range.c', 'handle/transport.c',
   'handle/log_api.c', 'handle/long_compare.c', 'handle/lease_api.c', 'handle/session_api.c', 'handle/txn_api.c', 'handle/watch_api.c')
 subdir('bridge')
