@@ -69,6 +69,7 @@ mutant_units = ['bundle', 'judge', 'feed', 'replicated_log', 'log_writer',
   'confirm', 'confirmation', 'held_reads', 'deadlines', 'digest', 'hermes', 'previous',
   'join', 'large', 'membership', 'membership_address',
   'membership_change', 'membership_down', 'membership_identity', 'membership_idle',
+  'membership_clone', 'membership_new_disk',
   'membership_late', 'membership_stall', 'membership_resumption',
   'membership_lease', 'membership_odd', 'membership_rival', 'moved', 'neighbour',
   'netdev_memif', 'pace', 'pieces', 'plan', 'raft', 'raft_conf', 'raft_crowded',
@@ -134,6 +135,7 @@ foreach name : mutant_units
 endforeach
 # The gateway tests use the unpatched core that libcairn contains.
 redis_patched_sources = files('../../mgmt/redis/store/queue.c',
+  '../../mgmt/redis/store/queue_schedule.c',
   '../../mgmt/redis/store/bus.c', '../../mgmt/redis/gateway/execution/chunk.c',
   '../../mgmt/redis/gateway/execution/sequence.c', '../../mgmt/redis/gateway/execution/pipeline.c',
   '../../mgmt/redis/gateway/execution/keyspace.c', '../../mgmt/redis/gateway/execution/flush_gate.c',

@@ -1,41 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The view service: disks that were put back to an older copy, or run twice. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-
-#include <cmocka.h>
-
+/* The view service: disks that were put back to an older copy. */
 #include "replication/membership/membership_priv.h"
-#include "tests/unit/replication/membership_rig.h"
-
-#define SECOND (1000 * RIG_MS)
-
-static struct rig *served(uint32_t data, enum membership_engine engine)
-{
-	struct rig *r = rig_prepare(data, 0, engine);
-
-	r->lives = true;
-	rig_found(r);
-	assert_true(rig_until(r, rig_members, (1u << data) - 1, 4 * SECOND));
-	rig_run(r, 200 * RIG_MS);
-	return r;
-}
-
-static enum membership_self self(const struct rig *r, uint8_t node)
-{
-	return membership_self(r->node[node].service);
-}
-
-/* again: a new life, which writes to its log, so that the one before is history. */
-static void again(struct rig *r, uint8_t node)
-{
-	rig_kill(r, node);
-	rig_start(r, node);
-	assert_true(rig_until(r, rig_members, 7, 4 * SECOND));
-	rig_run(r, 100 * RIG_MS);
-}
+#include "tests/unit/replication/identity_rig.h"
 
 static bool is_whole(struct rig *r, uint32_t node)
 {
@@ -196,132 +162,6 @@ static void last_member_is_a_copy(void **state)
 	rig_destroy(r);
 }
 
-/* A second machine with the node's disk is refused, by name, and costs the node nothing. */
-static void clone_is_refused(void **state)
-{
-	(void)state;
-	for (uint32_t i = 0; i < 6; i++) {
-		struct rig *r = served(3, i % 2 ? ENGINE_RAFT : ENGINE_HERMES);
-		uint8_t node = (uint8_t)(i / 2);
-		struct rig_copy copy = rig_copy(r, node);
-		uint32_t epoch;
-
-		if (i >= 3) /* it begins with the incarnation that the node has */
-			again(r, node);
-		epoch = rig_newest(r)->epoch;
-		rig_clone(r, 5, node, copy);
-		rig_start(r, 5);
-		for (uint32_t ms = 0; ms < 2000; ms += 20) {
-			rig_run(r, 20 * RIG_MS);
-			assert_int_equal(self(r, 5), LIFE_REFUSED);
-			assert_int_equal(r->node[5].lease_ns, 0);
-			assert_int_equal(r->node[5].view.epoch, 0);
-		}
-		assert_int_equal(rig_newest(r)->epoch, epoch);
-		assert_int_equal(self(r, node), LIFE_KNOWN);
-		for (uint8_t n = 0; n < 3; n++) {
-			if (n != node)
-				assert_true(membership_has_twin(r->node[n].service, node));
-			assert_int_equal(r->node[n].notes[NOTE_TWIN], n != node);
-		}
-		/* The node ends: its copy may go on in its place, and copies what it lacks. */
-		rig_kill(r, node);
-		assert_true(rig_until(r, rig_led, 0, SECOND));
-		rig_run(r, 4 * SECOND);
-		assert_int_equal(self(r, 5), LIFE_KNOWN);
-		/* And then it is the node that is refused. */
-		rig_start(r, node);
-		rig_run(r, SECOND);
-		assert_int_equal(self(r, node), LIFE_REFUSED);
-		assert_int_equal(self(r, 5), LIFE_KNOWN);
-		rig_destroy(r);
-	}
-}
-
-/* Its end is not the node's: an earlier release would take its word for that. */
-static void refused_without_goodbye(void **state)
-{
-	struct rig *r = served(3, ENGINE_HERMES);
-	struct membership_event end = { .kind = MEMBERSHIP_EVENT_END };
-	struct membership_actions a;
-
-	(void)state;
-	rig_clone(r, 5, 1, rig_copy(r, 1));
-	rig_start(r, 5);
-	rig_run(r, SECOND);
-	end.now_ns = r->now_ns;
-	end.persist_seq_next = r->node[5].seq_next;
-	membership_step(r->node[5].service, &end, &a);
-	assert_int_equal(a.count, 0);
-	end.persist_seq_next = r->node[1].seq_next;
-	membership_step(r->node[1].service, &end, &a);
-	assert_int_equal(a.count, 1);
-	rig_destroy(r);
-}
-
-/* Under another address it is not even answered, while the node lives. */
-static void clone_elsewhere_is_not_heard(void **state)
-{
-	struct rig *r = served(3, ENGINE_HERMES);
-	uint32_t epoch = rig_newest(r)->epoch;
-
-	(void)state;
-	rig_clone(r, 5, 1, rig_copy(r, 1));
-	r->node[5].ip = 0x0a000063u;
-	rig_start(r, 5);
-	rig_run(r, 3 * SECOND);
-	assert_int_equal(self(r, 5), LIFE_ASKS);
-	assert_int_equal(r->node[5].view.epoch, 0);
-	assert_int_equal(rig_newest(r)->epoch, epoch);
-	assert_int_equal(r->node[0].notes[NOTE_STRAY], 1);
-	rig_kill(r, 1);
-	rig_run(r, 4 * SECOND);
-	assert_int_equal(self(r, 5), LIFE_KNOWN);
-	/* The clone ends, and the node begins again where it always was. */
-	rig_kill(r, 5);
-	rig_run(r, SECOND);
-	rig_start(r, 1);
-	assert_true(rig_until(r, rig_members, 7, 10 * SECOND));
-	rig_destroy(r);
-}
-
-/* Both begin at once: one of them is the node, and only one. */
-static void both_begin_at_once(void **state)
-{
-	(void)state;
-	for (uint32_t i = 0; i < 12; i++) {
-		struct rig *r = served(3, i % 2 ? ENGINE_RAFT : ENGINE_HERMES);
-		uint8_t node = (uint8_t)(i % 3);
-		bool one, other;
-
-		r->random += i * 7919;
-		rig_kill(r, node);
-		rig_run(r, SECOND);
-		rig_clone(r, 5, node, rig_copy(r, node));
-		r->node[node].life = 0;
-		rig_start(r, 5);
-		rig_run(r, i / 6 * 30000);
-		rig_start(r, node);
-		rig_run(r, 5 * SECOND);
-		one = self(r, node) == LIFE_KNOWN;
-		other = self(r, 5) == LIFE_KNOWN;
-		assert_true(one != other);
-		assert_int_equal(self(r, one ? 5 : node), LIFE_REFUSED);
-		rig_destroy(r);
-	}
-}
-
-static struct membership_command add(const struct rig *r, uint8_t node)
-{
-	return (struct membership_command) {
-		.verb = VERB_ADD,
-		.node = node,
-		.want = WANT_DATA,
-		.ip = r->node[node].ip,
-		.name = { (char)('a' + node) },
-	};
-}
-
 static void grow(struct rig *r, uint8_t node)
 {
 	assert_int_equal(rig_command(r, rig_leader(r), add(r, node)), COMMAND_DONE);
@@ -447,40 +287,6 @@ static void who_waits_hears_others(void **state)
 	rig_destroy(r);
 }
 
-/*
- * Asked by a stranger: one that was removed, or began elsewhere, is told so; one that knows no
- * cluster waits.
- */
-static void strangers_are_told_or_wait(void **state)
-{
-	static uint8_t bytes[MEMBERSHIP_QUESTION_BYTES];
-	struct raft_message m = { .type = MEMBERSHIP_QUESTION,
-				  .id = RELEASE_CURRENT,
-				  .payload = bytes,
-				  .payload_bytes = sizeof(bytes) };
-	struct membership_event ev = { .kind = MEMBERSHIP_EVENT_MESSAGE,
-				       .from = 5,
-				       .incarnation = 1,
-				       .disk_id = 99,
-				       .message = &m };
-	struct rig *r = served(3, ENGINE_HERMES);
-	struct membership_actions a;
-
-	(void)state;
-	ev.now_ns = r->now_ns;
-	ev.persist_seq_next = r->node[0].seq_next;
-	store_u32(bytes, membership_life(7));
-	bytes[40] = QUESTION_ASKS;
-	membership_step(r->node[0].service, &ev, &a);
-	assert_int_equal(a.count, 0);
-	store_u64(bytes + 24, 1); /* revision */
-	membership_step(r->node[0].service, &ev, &a);
-	assert_int_equal(a.count, 2);
-	assert_int_equal(a.list[0].message.type, MEMBERSHIP_GRANT);
-	assert_int_equal(a.list[1].message.type, MEMBERSHIP_VERDICT);
-	rig_destroy(r);
-}
-
 /* A disk of the first moments names no other disk, and both others have moved since. */
 static void who_knows_no_disk_is_found(void **state)
 {
@@ -507,83 +313,6 @@ static void who_knows_no_disk_is_found(void **state)
 	rig_start(r, 2);
 	assert_true(rig_until(r, is_whole, 2, 8 * SECOND));
 	rig_destroy(r);
-}
-
-/* Who waits to be let in heard of another disk with that number: that is no word against this. */
-static void who_waits_accuses_nobody(void **state)
-{
-	static uint8_t bytes[MEMBERSHIP_QUESTION_BYTES];
-	struct raft_message m = { .type = MEMBERSHIP_QUESTION,
-				  .id = RELEASE_CURRENT,
-				  .payload = bytes,
-				  .payload_bytes = sizeof(bytes) };
-	struct membership_event ev = {
-		.kind = MEMBERSHIP_EVENT_MESSAGE, .from = 1, .incarnation = 2, .message = &m
-	};
-	struct rig *r = served(3, ENGINE_HERMES);
-	struct membership_actions a;
-
-	(void)state;
-	r->node[3].exists = true;
-	rig_new_disk(r, 3);
-	rig_start(r, 3);
-	rig_run(r, SECOND);
-	rig_isolate(r, 3, true);
-	ev.now_ns = r->now_ns;
-	ev.persist_seq_next = r->node[3].seq_next;
-	ev.disk_id = r->node[1].disk_id;
-	store_u32(bytes, membership_life(7));
-	store_u64(bytes + 16, 1000); /* mark */
-	store_u32(bytes + 32, 2);    /* wrote */
-	membership_step(r->node[3].service, &ev, &a);
-	/* The same disk, put back, is told. Another one is not. */
-	for (uint32_t i = 0; i < 2; i++) {
-		ev.now_ns += SECOND;
-		ev.incarnation = 1;
-		ev.disk_id += i;
-		store_u32(bytes, membership_life(8 + i));
-		store_u64(bytes + 16, 0);
-		store_u32(bytes + 32, 0);
-		store_u32(bytes + 36, 1 + i);
-		bytes[40] = QUESTION_ASKS;
-		membership_step(r->node[3].service, &ev, &a);
-		assert_int_equal(a.count, 1);
-		assert_int_equal(a.list[0].message.payload[20] == VERDICT_FORGOT, i == 0);
-	}
-	rig_destroy(r);
-}
-
-/* Formatted for another engine it must learn that, to say so, although it takes no part. */
-static void of_another_engine(void **state)
-{
-	(void)state;
-	for (uint32_t i = 0; i < 4; i++) {
-		struct rig *r = served(3, i % 2 ? ENGINE_RAFT : ENGINE_HERMES);
-		struct membership_command c = { .verb = VERB_REMOVE, .node = 2 };
-		uint8_t node = i / 2 ? 2 : 3;
-
-		if (i / 2) {
-			rig_kill(r, node);
-			assert_int_equal(rig_command(r, 0, c), COMMAND_DONE);
-		}
-		rig_new_disk(r, node);
-		r->node[node].odd = true;
-		rig_start(r, node);
-		c = (struct membership_command) { .verb = VERB_ADD,
-						  .node = node,
-						  .want = WANT_DATA,
-						  .ip = 0x0a000001u + node,
-						  .name = "odd" };
-		/* Heard by those who had to do with the former one, it waits. */
-		for (uint32_t turn = 0; rig_command(r, 0, c) != COMMAND_DONE; turn++) {
-			assert_true(turn < 100);
-			rig_run(r, 20 * RIG_MS);
-		}
-		rig_run(r, 4 * SECOND);
-		assert_true(membership_has_wrong_engine(r->node[node].service));
-		assert_int_equal(rig_newest(r)->node[node].disk_id, 0);
-		rig_destroy(r);
-	}
 }
 
 static bool is_refused(struct rig *r, uint32_t node)
@@ -724,158 +453,6 @@ static void voters_have_changed(void **state)
 	rig_destroy(r);
 }
 
-static bool believes_all(struct rig *r, uint32_t node)
-{
-	const struct membership *m = r->node[node].service;
-
-	return membership_state(m)->node[3].floor != 0 && membership_believes_all(m);
-}
-
-/*
- * Cut off, a node is removed, and then hears only somebody who believes everybody: one that was
- * removed, too, or a newcomer that still reads how its cluster came to be. From either it heard
- * where the next disk of its number begins, and began there itself: the next one was taken for it.
- */
-static void next_disk_begins_above(enum membership_engine engine, bool newcomer, bool probes)
-{
-	struct rig *r = served(5, engine);
-	struct membership_command c = { .verb = VERB_REMOVE, .node = 3 };
-	uint32_t last;
-
-	rig_isolate(r, 3, true);
-	rig_run(r, SECOND);
-	assert_int_equal(rig_command(r, 0, c), COMMAND_DONE);
-	rig_run(r, SECOND);
-	c.node = 4;
-	assert_int_equal(rig_command(r, 0, c), COMMAND_DONE);
-	if (newcomer) {
-		rig_run(r, SECOND);
-		rig_kill(r, 4);
-		rig_new_disk(r, 4);
-		rig_start(r, 4);
-		assert_int_equal(rig_command(r, 0, add(r, 4)), COMMAND_DONE);
-	}
-	assert_true(rig_until(r, believes_all, 4, SECOND));
-	rig_isolate(r, 4, true);
-	rig_cut(r, 3, 4, false);
-	rig_run(r, SECOND);
-	r->lives = probes; /* without an identity probe, its report is what gets a response */
-	rig_kill(r, 3);
-	rig_start(r, 3);
-	rig_run(r, SECOND);
-	r->lives = true;
-	last = r->node[3].incarnation;
-	rig_kill(r, 3);
-	rig_new_disk(r, 3);
-	rig_start(r, 3);
-	rig_isolate(r, 3, false);
-	rig_isolate(r, 4, false);
-	assert_int_equal(rig_command(r, 0, add(r, 3)), COMMAND_DONE);
-	assert_true(rig_until(r, rig_members, newcomer ? 0x1f : 0xf, 8 * SECOND));
-	assert_true(r->node[3].incarnation > last);
-	rig_destroy(r);
-}
-
-static void removed_ones_leave_room(void **state)
-{
-	(void)state;
-	for (uint32_t i = 0; i < 8; i++)
-		next_disk_begins_above(i & 1 ? ENGINE_RAFT : ENGINE_HERMES, i & 2, i & 4);
-}
-
-static bool is_unregistered(struct rig *r, uint32_t node)
-{
-	return membership_believes_all(r->node[node].service);
-}
-
-/*
- * Returns a cluster whose node 2 is isolated. That founder started late, and knows the disks of the
- * other nodes but not that its own is registered. Node 0 has since been formatted as a founder.
- * The seed sets the network delays, which decide whether the leader has registered that disk.
- */
-static struct rig *with_late_founder(enum membership_engine engine, uint32_t seed)
-{
-	struct rig *r = rig_prepare(3, 0, engine);
-
-	r->random += seed;
-	r->lives = true;
-	rig_isolate(r, 2, true);
-	rig_found(r);
-	rig_skip_founders(r, 0);
-	assert_true(rig_until(r, rig_members, 3, 20 * SECOND));
-	rig_isolate(r, 2, false);
-	assert_true(rig_until(r, is_unregistered, 2, SECOND));
-	rig_isolate(r, 2, true);
-	assert_int_equal(rig_command(r, 0, add(r, 3)), COMMAND_DONE);
-	rig_kill(r, 0);
-	rig_format(r, 0);
-	rig_start(r, 0);
-	rig_kill(r, 0);
-	rig_start(r, 0); /* its incarnation now exceeds that of the old disk */
-	assert_true(is_unregistered(r, 2));
-	return r;
-}
-
-/* Such a majority would overwrite the entries that nodes 0 and 1 have committed. */
-static void a_late_founder_forms_no_majority_with_an_empty_disk(void **state)
-{
-	bool has_seen[2] = { false, false };
-
-	(void)state;
-	for (uint32_t i = 0; i < 2 || !has_seen[false] || !has_seen[true]; i++) {
-		struct rig *r = with_late_founder(i % 2 ? ENGINE_RAFT : ENGINE_HERMES, i);
-		bool is_registered = founding_registered(r->node[1].service) == 7;
-
-		assert_true(i < 64);
-		has_seen[is_registered] = true;
-
-		rig_isolate(r, 1, true);
-		rig_run(r, SECOND);
-		rig_cut(r, 0, 2, false);
-		assert_false(rig_until(r, rig_led, 0, 4 * SECOND));
-		assert_int_equal(self(r, 0), LIFE_KNOWN);
-		assert_false(watch_alive(r->node[2].service, 0));
-		assert_true(membership_peer(r->node[2].service, 0)->incarnation <
-			    r->node[0].incarnation);
-		rig_isolate(r, 2, false);
-		if (!is_registered)
-			rig_skip_founders(r, 1);
-		rig_run(r, 4 * SECOND);
-		assert_int_equal(membership_state(r->node[2].service)->node[3].want, WANT_DATA);
-		rig_destroy(r);
-	}
-}
-
-/* A new disk cannot tell a node from another machine with the same ID, so it may be wrong. */
-static void only_a_registered_disk_reports_a_clone(void **state)
-{
-	const uint32_t verdict_at = RAFT_HEAD_BYTES + 20;
-
-	(void)state;
-	for (uint32_t is_new = 0; is_new < 2; is_new++) {
-		struct rig *r = served(5, ENGINE_RAFT);
-		struct rig_packet answer;
-
-		for (uint8_t n = 0; n < 5; n++)
-			rig_kill(r, n);
-		if (is_new)
-			rig_format(r, 1);
-		rig_start(r, 0);
-		rig_start(r, 1);
-		rig_run(r, SECOND);
-		rig_kill(r, 1);
-		answer = rig_last_packet(r, 1, MEMBERSHIP_VERDICT);
-		assert_int_equal(answer.to, 0);
-		rig_run(r, RIG_MS);
-
-		answer.data[verdict_at] = VERDICT_TWIN;
-		rig_inject(r, answer);
-		rig_run(r, RIG_MS);
-		assert_int_equal(r->node[0].service->self.verdict[1] == VERDICT_TWIN, !is_new);
-		rig_destroy(r);
-	}
-}
-
 /* It becomes a member in the first view, so it never copies anything. */
 static void a_stale_founder_becomes_current(void **state)
 {
@@ -954,27 +531,6 @@ static void disk_from_before_a_removal_is_stale(void **state)
 	}
 }
 
-static void delayed_consent_does_not_admit_a_clone(void **state)
-{
-	struct rig *r = served(3, ENGINE_HERMES);
-
-	(void)state;
-	rig_clone(r, 5, 2, rig_copy(r, 2));
-	rig_start(r, 5);
-	rig_run(r, SECOND / 10);
-	assert_int_equal(self(r, 5), LIFE_REFUSED);
-	for (uint8_t voter = 0; voter < 2; voter++) {
-		struct rig_packet answer = rig_last_packet(r, voter, MEMBERSHIP_VERDICT);
-
-		answer.data[RAFT_HEAD_BYTES + 20] = VERDICT_WELL;
-		store_u32(answer.data + RAFT_HEAD_BYTES + 24, 1); /* to the first question */
-		rig_inject(r, answer);
-	}
-	rig_run(r, r->delay_ns / 2);
-	assert_int_equal(self(r, 5), LIFE_REFUSED);
-	rig_destroy(r);
-}
-
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -986,12 +542,7 @@ int main(void)
 		cmocka_unit_test(restarted_voter_detects_a_copy),
 		cmocka_unit_test(all_restart_with_a_copy),
 		cmocka_unit_test(last_member_is_a_copy),
-		cmocka_unit_test(clone_is_refused),
-		cmocka_unit_test(delayed_consent_does_not_admit_a_clone),
 		cmocka_unit_test(disk_from_before_a_removal_is_stale),
-		cmocka_unit_test(refused_without_goodbye),
-		cmocka_unit_test(clone_elsewhere_is_not_heard),
-		cmocka_unit_test(both_begin_at_once),
 		cmocka_unit_test(damaged_learner_votes_only_once_restored),
 		cmocka_unit_test(copies_of_the_first_days),
 		cmocka_unit_test(who_spoke_falls_silent),
@@ -999,14 +550,8 @@ int main(void)
 		cmocka_unit_test(who_knows_answers_late),
 		cmocka_unit_test(made_up_while_one_was_away),
 		cmocka_unit_test(who_waits_hears_others),
-		cmocka_unit_test(strangers_are_told_or_wait),
 		cmocka_unit_test(who_knows_no_disk_is_found),
-		cmocka_unit_test(who_waits_accuses_nobody),
-		cmocka_unit_test(of_another_engine),
 		cmocka_unit_test(voters_have_changed),
-		cmocka_unit_test(removed_ones_leave_room),
-		cmocka_unit_test(a_late_founder_forms_no_majority_with_an_empty_disk),
-		cmocka_unit_test(only_a_registered_disk_reports_a_clone),
 		cmocka_unit_test(a_stale_founder_becomes_current),
 		cmocka_unit_test(odd_payloads),
 	};
