@@ -212,8 +212,10 @@ static void sample_entry(const struct store_reader *r, const struct entry *e, ui
 	struct entry seen = { .version = load_ts(e).version };
 
 	memcpy((uint8_t *)&seen + SHAPE_AT, &shape, sizeof(shape));
-	if (!entry_exists(&seen) || at > r->bytes ||
-	    (uint64_t)seen.key_bytes + seen.value_bytes > r->bytes - at ||
+	bool is_in_bounds =
+		at <= r->bytes && (uint64_t)seen.key_bytes + seen.value_bytes <= r->bytes - at;
+
+	if (!entry_exists(&seen) || !is_in_bounds ||
 	    database_of(r->memory + at, seen.key_bytes) != database)
 		return;
 	sample->keys++;

@@ -25,6 +25,11 @@ void spliced_add(struct large *l, const struct wire_header *h, const struct wire
 		splice_stage_add(&l->tx->splices, &key, m);
 }
 
+static bool has_reference(const struct entry *e, struct reference *ret_reference)
+{
+	return e && (e->flags & ENTRY_META) && reference_decode(entry_value(e), ret_reference);
+}
+
 /* A client names the base by its key's version, so it cannot read the payload of another key. */
 void spliced_name(struct large *l, const struct wire_header *h, uint64_t request,
 		  const struct entry *e, struct op_ts name)
@@ -33,7 +38,7 @@ void spliced_name(struct large *l, const struct wire_header *h, uint64_t request
 	struct staged_splice *staged = splice_stage_find(&l->tx->splices, &key);
 	struct reference base;
 
-	if (!staged || !e || !(e->flags & ENTRY_META) || !reference_decode(entry_value(e), &base))
+	if (!staged || !has_reference(e, &base))
 		return;
 	uint8_t *data = splice_stage_data(&l->tx->splices, staged);
 	const struct op_ts version = splice_base((struct splice) { data, staged->bytes }).name;

@@ -39,9 +39,19 @@ static bool is_retained(const struct log *l, const struct body *base)
 /* Leaves space for the step that processes the body's message. */
 static bool has_space(struct log *l, uint32_t body)
 {
-	return log_body_prepare(l, body) && space_keeps_batch_reserve(l, 1) &&
-	       space_fits(l, 1 + ACTIONS_MAX, APPEND_NEW) &&
+	if (!log_body_prepare(l, body))
+		return false;
+	const bool records_fit =
+		space_keeps_batch_reserve(l, 1) && space_fits(l, 1 + ACTIONS_MAX, APPEND_NEW);
+
+	return records_fit &&
 	       space_can_hold(l, body_log_bytes(body_at(l->bodies, body)->reference.bytes));
+}
+
+static bool is_usable_base(const struct log *l, uint32_t base)
+{
+	return base != BODY_NONE && !body_at(l->bodies, base)->is_corrupt &&
+	       is_retained(l, body_at(l->bodies, base));
 }
 
 uint32_t splicing_make(struct log *l, uint16_t shard, const struct reference *r, struct splice s)
@@ -54,8 +64,7 @@ uint32_t splicing_make(struct log *l, uint16_t shard, const struct reference *r,
 		return BODY_NONE;
 	const uint32_t base = body_splice_base(l->bodies, shard, s);
 
-	if (base == BODY_NONE || body_at(l->bodies, base)->is_corrupt ||
-	    !is_retained(l, body_at(l->bodies, base)) || !is_replay_affordable(l))
+	if (!is_usable_base(l, base) || !is_replay_affordable(l))
 		return BODY_NONE;
 	const uint32_t body = body_splice(l->bodies, r, base, s, &copied_bytes);
 

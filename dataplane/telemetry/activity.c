@@ -69,8 +69,8 @@ void activity_set_text(char out[ACTIVITY_NAME_BYTES], const void *text, size_t b
 	const uint8_t *from = text;
 
 	for (size_t i = 0; i < bytes && i + 1 < ACTIVITY_NAME_BYTES; i++) {
-		bool is_plain =
-			from[i] >= ' ' && from[i] <= '~' && from[i] != '"' && from[i] != '\\';
+		bool is_printable = from[i] >= ' ' && from[i] <= '~';
+		bool is_plain = is_printable && from[i] != '"' && from[i] != '\\';
 
 		out[i] = is_plain ? (char)from[i] : '?';
 	}

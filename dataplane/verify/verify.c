@@ -296,8 +296,9 @@ static void on_request(struct verify *v, const struct wire_header *h, const stru
 		shard->busy_ns = v->base->now_ns + v->base->config.verify.timeout_ns;
 	}
 	shard->number = max_u64(shard->number, m->verify.pass);
-	if (p->phase != VERIFY_IDLE && p->shard == h->shard && !p->requested &&
-	    m->verify.pass > p->number)
+	const bool is_background = p->phase != VERIFY_IDLE && !p->requested;
+
+	if (is_background && p->shard == h->shard && m->verify.pass > p->number)
 		pass_stop(v);
 	/* The driver must know the latest result before it supersedes it. */
 	if (m->verify.pass == 0)

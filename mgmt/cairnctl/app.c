@@ -213,8 +213,8 @@ static int create_user(struct app *a)
 static void add_escaped(struct buffer *out, const char *text, const char *also_plain)
 {
 	for (const uint8_t *c = (const uint8_t *)text; *c; c++) {
-		bool is_plain =
-			(*c < 0x80 && isalnum(*c)) || strchr("-._~", *c) || strchr(also_plain, *c);
+		bool is_unreserved = (*c < 0x80 && isalnum(*c)) || strchr("-._~", *c);
+		bool is_plain = is_unreserved || strchr(also_plain, *c);
 
 		buffer_printf(out, is_plain ? "%c" : "%%%02X", *c);
 	}

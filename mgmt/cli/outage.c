@@ -23,11 +23,11 @@ static struct running find_running(const struct status_set *answers)
 
 	MEMBER_STATUS_FOREACH (member, answers->best) {
 		uint64_t node = member->node % NODES_MAX;
-
 		/* A node that has just stopped still counts as heard. */
-		if (!member->is_heard || member->has_exited ||
-		    members_state_is_down(member->state) ||
-		    members_is_down(members_own_status(answers, node)))
+		bool has_stopped = member->has_exited || members_state_is_down(member->state) ||
+				   members_is_down(members_own_status(answers, node));
+
+		if (!member->is_heard || has_stopped)
 			continue;
 		if (member->is_voter)
 			r.voters |= 1u << node;

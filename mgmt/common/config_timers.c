@@ -45,11 +45,15 @@ static void lengthen(struct config *c, uint64_t *timer, uint64_t wanted, uint64_
 		*timer = min_u64(wanted, limit);
 }
 
+static bool shares_cpus(const struct config *c, const char *root)
+{
+	return c->cpu_cores.count == 0 || machine_kind(root) == MACHINE_VIRTUAL ||
+	       machine_cpu_quota(root) != MACHINE_UNLIMITED;
+}
+
 void config_timers_choose(struct config *c, const char *root)
 {
-	bool shared = !has_cable(c) &&
-		      (c->cpu_cores.count == 0 || machine_kind(root) == MACHINE_VIRTUAL ||
-		       machine_cpu_quota(root) != MACHINE_UNLIMITED);
+	bool shared = !has_cable(c) && shares_cpus(c, root);
 
 	c->timers_source = shared ? CONFIG_TIMERS_SHARED : CONFIG_TIMERS_DEDICATED;
 	if (sets_timers(c))

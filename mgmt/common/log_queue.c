@@ -32,6 +32,12 @@ static struct {
 
 static struct line lines[LOG_QUEUE_LINES];
 
+/* Also succeeds for a pipe, a socket or a terminal, which cannot be flushed. */
+static bool flush_stderr(void)
+{
+	return fdatasync(STDERR_FILENO) == 0 || errno == EINVAL || errno == EROFS;
+}
+
 /* A line normally takes one write, so that the lines of several processes do not mix. */
 static bool write_line(const struct line *line)
 {
@@ -45,8 +51,7 @@ static bool write_line(const struct line *line)
 		else if (bytes == 0 || errno != EINTR)
 			return false;
 	}
-	/* A pipe, a socket or a terminal cannot be flushed. */
-	return !line->record || fdatasync(STDERR_FILENO) == 0 || errno == EINVAL || errno == EROFS;
+	return !line->record || flush_stderr();
 }
 
 static void *write_lines(void *unused)

@@ -81,11 +81,12 @@ bool hosted_owner_decode(const void *value, size_t bytes, struct hosted_owner *r
 	};
 	const char *tls_host =
 		announce_second_host((const char *)in + AT_HOST, ANNOUNCE_HOST_BYTES);
+	bool has_strings =
+		take_string(in + AT_SERVER, owner.server, sizeof(owner.server)) &&
+		take_string(in + AT_HOST, owner.host, sizeof(owner.host)) &&
+		take_string((const uint8_t *)tls_host, owner.tls_host, sizeof(owner.tls_host));
 
-	if (owner.instance == 0 ||
-	    !take_string(in + AT_SERVER, owner.server, sizeof(owner.server)) ||
-	    !take_string(in + AT_HOST, owner.host, sizeof(owner.host)) ||
-	    !take_string((const uint8_t *)tls_host, owner.tls_host, sizeof(owner.tls_host)))
+	if (owner.instance == 0 || !has_strings)
 		return false;
 	*ret_owner = owner;
 	return true;

@@ -27,10 +27,12 @@ static bool is_bucket_count(uint32_t buckets)
 
 static bool is_valid_request(const struct digest *d, const struct wire_message *m)
 {
-	return m->value_bytes == 0 ||
-	       (m->value_bytes == WIRE_COMPARE_BYTES && is_bucket_count(m->compare.buckets) &&
-		m->compare.buckets <= d->buckets &&
-		(uint32_t)m->id < m->compare.buckets / COMPARE_BUCKETS);
+	if (m->value_bytes != WIRE_COMPARE_BYTES)
+		return m->value_bytes == 0;
+	const bool has_valid_count =
+		is_bucket_count(m->compare.buckets) && m->compare.buckets <= d->buckets;
+
+	return has_valid_count && (uint32_t)m->id < m->compare.buckets / COMPARE_BUCKETS;
 }
 
 /* Flags the buckets whose sums differ from those in the request, and returns their bitmap. */

@@ -30,8 +30,10 @@ static bool needs_unregistered_vote(const struct membership *m)
 
 bool membership_awaits_founders(const struct membership *m)
 {
-	return raft_leader(m->raft) == RAFT_NODE_NONE && watch_hears_majority(m) &&
-	       !split_brain_must_wait(m) && needs_unregistered_vote(m);
+	const bool is_leaderless_majority =
+		raft_leader(m->raft) == RAFT_NODE_NONE && watch_hears_majority(m);
+
+	return is_leaderless_majority && !split_brain_must_wait(m) && needs_unregistered_vote(m);
 }
 
 uint8_t founding_on_message(struct membership *m, const struct membership_event *ev)

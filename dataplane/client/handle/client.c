@@ -140,12 +140,15 @@ static bool is_too_large(const struct cairn_op *op)
 {
 	size_t bytes = is_large(op) ? META_REFERENCE_BYTES : writes(op) ? op->value.bytes : 0;
 	bool values_fit = compared(op) <= VALUE_BYTES_MAX - bytes || long_compare_is_needed(op);
+	bool payload_fits = !is_large(op) || op->value.bytes <= BODY_BYTES_MAX;
 
-	if (op->key.bytes > KEY_BYTES_MAX || !values_fit ||
-	    (is_large(op) && op->value.bytes > BODY_BYTES_MAX))
+	if (op->key.bytes > KEY_BYTES_MAX || !values_fit || !payload_fits)
 		return true;
-	return op->kind == CAIRN_EDIT && (op->key.bytes + compared(op) + bytes > EDIT_BYTES_MAX ||
-					  (is_large(op) && op->change != CAIRN_CHANGE_PUT));
+	if (op->kind != CAIRN_EDIT)
+		return false;
+	bool is_large_splice = is_large(op) && op->change != CAIRN_CHANGE_PUT;
+
+	return op->key.bytes + compared(op) + bytes > EDIT_BYTES_MAX || is_large_splice;
 }
 
 static bool is_bad_edit(const struct cairn_op *op)

@@ -12,9 +12,12 @@ struct long_compare {
 
 bool long_compare_is_needed(const struct cairn_op *op)
 {
-	return op->kind == CAIRN_CAS_VALUE && op->compare.bytes <= CAIRN_COMPARE_BYTES_MAX &&
-	       op->value.bytes <= VALUE_BYTES_MAX &&
-	       op->compare.bytes + op->value.bytes > VALUE_BYTES_MAX;
+	if (op->kind != CAIRN_CAS_VALUE)
+		return false;
+	const bool each_fits =
+		op->compare.bytes <= CAIRN_COMPARE_BYTES_MAX && op->value.bytes <= VALUE_BYTES_MAX;
+
+	return each_fits && op->compare.bytes + op->value.bytes > VALUE_BYTES_MAX;
 }
 
 static void prepare_read(struct long_compare *l)

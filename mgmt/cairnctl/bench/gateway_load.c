@@ -51,8 +51,10 @@ static int read_options(const struct ctl_call *call, struct load *l)
 	l->prefix = args_option(call, "prefix");
 	l->fills = op && strcmp(op, "fill") == 0;
 	l->writes = l->fills || (op && strcmp(op, "set") == 0);
-	if (!op || (!l->writes && strcmp(op, "get") != 0) || !l->prefix || !l->prefix[0] ||
-	    strlen(l->prefix) > PREFIX_MAX)
+	bool is_valid_op = l->writes || (op && strcmp(op, "get") == 0);
+	bool is_valid_prefix = l->prefix && l->prefix[0] && strlen(l->prefix) <= PREFIX_MAX;
+
+	if (!is_valid_op || !is_valid_prefix)
 		return output_fail(
 			CTL_EXIT_USAGE, ERROR_REPORT_USAGE, "use cairnctl bench report",
 			"expected --op fill, set or get, and a --prefix of 1 to %u bytes",

@@ -66,6 +66,7 @@ static bool is_healthy(const struct restart *r, const struct member_status *memb
 		const struct member_status *seen =
 			member_status_or_empty(members_at(other, member->node));
 		uint64_t lag = other->lag[member->node % NODES_MAX];
+		bool is_lagging = lag != STATUS_UNKNOWN && lag > LAG_MAX;
 
 		if (!other->is_healthy)
 			continue;
@@ -74,7 +75,7 @@ static bool is_healthy(const struct restart *r, const struct member_status *memb
 						 : node_status_text_or(seen->state, "unknown"),
 			 other->node.name);
 		if (!in_service(seen->state) || seen->incarnation != own->node.incarnation ||
-		    (lag != STATUS_UNKNOWN && lag > LAG_MAX))
+		    is_lagging)
 			return false;
 	}
 	return true;

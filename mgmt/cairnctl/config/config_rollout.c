@@ -645,9 +645,10 @@ static uint32_t find_unhealthy(const struct rollout *o)
 	uint32_t nodes = 0;
 
 	STATUS_SET_FOREACH (status, o->restart.answers) {
-		if (status->node.exists && !status->is_healthy &&
-		    !node_status_is(status, CTL_NODE_DRAINED) &&
-		    !node_status_is(status, CTL_NODE_LEARNER))
+		bool should_serve = !node_status_is(status, CTL_NODE_DRAINED) &&
+				    !node_status_is(status, CTL_NODE_LEARNER);
+
+		if (status->node.exists && should_serve && !status->is_healthy)
 			nodes |= 1u << status->node.id % NODES_MAX;
 	}
 	return nodes & to_restart(o);

@@ -24,10 +24,11 @@
 bool credentials_are_issued(const struct ctl_call *call)
 {
 	const char *out = args_option(call, "out");
+	bool uses_stdout = out && strcmp(out, "-") == 0;
+	bool reissues_all =
+		args_has_trait(call, CTL_REISSUES_CREDENTIALS) && args_option(call, "all");
 
-	return (!out || strcmp(out, "-") != 0) &&
-	       (args_has_trait(call, CTL_ISSUES_CREDENTIAL) ||
-		(args_has_trait(call, CTL_REISSUES_CREDENTIALS) && args_option(call, "all")));
+	return !uses_stdout && (args_has_trait(call, CTL_ISSUES_CREDENTIAL) || reissues_all);
 }
 
 const char *credentials_name(const char *text)

@@ -84,6 +84,12 @@ static void read_paths(struct key_edit *e)
 	snprintf(e->state_path, sizeof(e->state_path), "%s/" KEY_FILE_STATE, config.node_data);
 }
 
+static bool lacks_node_and_key_file(void)
+{
+	return access(CTL_CONFIG_PACKAGED, F_OK) < 0 && access(KEY_FILE_DEFAULT, F_OK) < 0 &&
+	       errno == ENOENT;
+}
+
 /* Takes the paths from the first node that has a key file. */
 static int ask_path(struct key_edit *e)
 {
@@ -105,8 +111,7 @@ static int ask_path(struct key_edit *e)
 		if (path[0] && strcmp(path, e->path) == 0)
 			json_array_append(e->sockets, json_array_get(sockets, i));
 	}
-	if (json_array_size(sockets) == 0 && access(CTL_CONFIG_PACKAGED, F_OK) < 0 &&
-	    access(KEY_FILE_DEFAULT, F_OK) < 0 && errno == ENOENT &&
+	if (json_array_size(sockets) == 0 && lacks_node_and_key_file() &&
 	    !args_has_trait(e->call, CTL_CREATES_KEY_FILE))
 		rc = output_fail(
 			CTL_EXIT_FAILED, ERROR_KEY_FILE_NOT_FOUND,

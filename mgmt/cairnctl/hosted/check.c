@@ -167,8 +167,9 @@ static bool is_any_unprepared(const struct manager *m, const struct hosted_defin
 
 	json_array_foreach(json_object_get(m->best, "nodes"), i, node)
 	{
-		if (is_set(node, "reports") && (!is_set(node, "has_server") ||
-						(d->tls_port && !is_set(node, "has_certificate"))))
+		bool lacks_certificate = d->tls_port && !is_set(node, "has_certificate");
+
+		if (is_set(node, "reports") && (!is_set(node, "has_server") || lacks_certificate))
 			return true;
 	}
 	return false;

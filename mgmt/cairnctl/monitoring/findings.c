@@ -150,9 +150,10 @@ static void add_observation(struct merge *m, const struct node_status *answer, c
 	const json_t *about = json_object_get(w, CTL_FIELD_ABOUT);
 	const struct node_status *own =
 		about ? members_own_status(m->answers, (uint64_t)json_integer_value(about)) : NULL;
+	bool reports_own_cause =
+		members_is_down(own) && json_array_size(node_status_or_empty(own)->warnings) > 0;
 
-	if (own != answer && is_guess(w) && members_is_down(own) &&
-	    json_array_size(node_status_or_empty(own)->warnings) > 0)
+	if (own != answer && is_guess(w) && reports_own_cause)
 		return;
 	if (answer == m->best || !m->best || (own == answer && !is_listed(m->ranked[RANK_PEER], w)))
 		add(m, RANK_PEER, answer, w, NULL);

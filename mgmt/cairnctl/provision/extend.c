@@ -130,9 +130,11 @@ static int check_software(const struct extend *e)
 				   "install age and rclone there, as on the other nodes",
 				   "%s could not take the scheduled backups; nothing was changed",
 				   fleet_name(&e->host));
-	if (e->host.witness || json_array_size(e->status->hosted) == 0 ||
-	    !json_is_false(json_object_get(e->host.facts, "has_server")) ||
-	    plan_text(e->host.settings, "hosted.server", "")[0])
+	bool needs_server = !e->host.witness && json_array_size(e->status->hosted) != 0;
+	bool lacks_server = json_is_false(json_object_get(e->host.facts, "has_server")) &&
+			    !plan_text(e->host.settings, "hosted.server", "")[0];
+
+	if (!needs_server || !lacks_server)
 		return CTL_EXIT_OK;
 	return output_fail(CTL_EXIT_CONFLICT, ERROR_NODE_NOT_ADMITTED,
 			   "install Valkey or Redis there, as on the other nodes; with Cairn's "
@@ -393,10 +395,11 @@ static int recall_plan(struct extend *e)
 	plan_recall(&e->host);
 	member = member_of(e, e->host.node);
 	bool added = has_new_address(e, member);
+	bool was_refused =
+		node_status_is(own, CTL_NODE_REMOVED) || node_status_is(own, CTL_NODE_OTHER);
+	bool is_in_use = added ? e->host.node == e->old_node : members_have_quorum(own);
 
-	if (!has_earlier_plan(e) || (added && e->host.node == e->old_node) ||
-	    node_status_is(own, CTL_NODE_REMOVED) || node_status_is(own, CTL_NODE_OTHER) ||
-	    (!added && members_have_quorum(own)))
+	if (!has_earlier_plan(e) || was_refused || is_in_use)
 		return fleet_refuse(&e->host);
 	int rc = added ? CTL_EXIT_OK : check_old_node(e);
 
@@ -406,8 +409,10 @@ static int recall_plan(struct extend *e)
 		return plan_again(e, find_obstacle(e));
 	if (find_difference(e))
 		return plan_refuse(&e->host, find_difference(e));
+	bool old_stays = members_is_wanted(old) && !old->is_leaving;
+
 	/* The cluster completes a replacement by itself, so this is a later node of that name. */
-	if (member && members_is_wanted(old) && !old->is_leaving && member->replaces != old->node)
+	if (member && old_stays && member->replaces != old->node)
 		return output_fail(
 			CTL_EXIT_CONFLICT, ERROR_HOST_IN_USE,
 			pool_text("to remove the node anyway: cairnctl node remove %s", e->old),
@@ -421,19 +426,24 @@ static int recall_plan(struct extend *e)
 
 static bool is_own_successor(const struct extend *e, const struct member_status *old)
 {
-	return fleet_is_committed(&e->host) && has_earlier_plan(e) &&
-	       ask_number(e->host.facts, "node") == old->node && strcmp(old->name, e->old) == 0 &&
-	       strcmp(plan_text(json_object_get(e->host.facts, "settings"), "node.name", ""),
-		      e->old) == 0;
+	if (!fleet_is_committed(&e->host) || !has_earlier_plan(e))
+		return false;
+	const char *host_name =
+		plan_text(json_object_get(e->host.facts, "settings"), "node.name", "");
+
+	return ask_number(e->host.facts, "node") == old->node && strcmp(old->name, e->old) == 0 &&
+	       strcmp(host_name, e->old) == 0;
 }
 
 /* Returns whether the host is configured as the node to replace, which may be removed already. */
 static bool is_old_machine(struct extend *e)
 {
 	const struct member_status *old = member_of(e, e->old_node);
+	bool is_configured =
+		fleet_state_is(&e->host, STEP_NO_LOGS) || fleet_state_is(&e->host, STEP_CONFIGURED);
 
-	if (!e->old || strcmp(ask_text(e->host.facts, "cluster", ""), e->status->cluster.id) != 0 ||
-	    !(fleet_state_is(&e->host, STEP_NO_LOGS) || fleet_state_is(&e->host, STEP_CONFIGURED)))
+	if (!e->old || !is_configured ||
+	    strcmp(ask_text(e->host.facts, "cluster", ""), e->status->cluster.id) != 0)
 		return false;
 	plan_recall(&e->host);
 	if (old)

@@ -180,17 +180,23 @@ static int make_plan(struct upgrade *u)
 static bool is_down(const struct upgrade *u, size_t i)
 {
 	const struct node_status *own = status_of(u, i);
+	bool has_stopped =
+		node_status_is(own, CTL_STATE_FAILED) || node_status_is(own, CTL_STATE_STOPPED);
 
-	return node_status_is(own, CTL_STATE_FAILED) || node_status_is(own, CTL_STATE_STOPPED) ||
+	return has_stopped ||
 	       (!own->is_healthy && !member_status_or_empty(member_of(u, i))->is_heard);
 }
 
 /* A node that has read its logs runs, even if it waits for others that are still down. */
 static bool has_started(const struct node_status *own)
 {
-	return own->is_healthy || node_status_is(own, CTL_NODE_DRAINED) ||
-	       node_status_is(own, CTL_STATE_WAITING) || node_status_is(own, CTL_NODE_JOINING) ||
-	       node_status_is(own, CTL_NODE_OUT) || node_status_is(own, CTL_NODE_LEARNER);
+	bool need_not_serve =
+		node_status_is(own, CTL_NODE_DRAINED) || node_status_is(own, CTL_NODE_LEARNER);
+	bool awaits_peers = node_status_is(own, CTL_STATE_WAITING) ||
+			    node_status_is(own, CTL_NODE_JOINING) ||
+			    node_status_is(own, CTL_NODE_OUT);
+
+	return own->is_healthy || need_not_serve || awaits_peers;
 }
 
 static int install_now(struct upgrade *u, size_t i)

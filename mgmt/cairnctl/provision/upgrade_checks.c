@@ -144,9 +144,9 @@ static void check_loopback_passwords(const struct upgrade_node *n)
 {
 	bool is_closing = n->status->auth.requires_clients &&
 			  !json_is_true(json_object_get(n->settings, "redis.open"));
-	bool uses_loopback = listens_on_loopback(n, "redis.listen") ||
-			     listens_on_loopback(n, "redis.tls_listen") ||
-			     (has_hosted(n) && hosts_on_loopback(n));
+	bool gateway_uses_loopback = listens_on_loopback(n, "redis.listen") ||
+				     listens_on_loopback(n, "redis.tls_listen");
+	bool uses_loopback = gateway_uses_loopback || (has_hosted(n) && hosts_on_loopback(n));
 
 	if (is_closing && uses_loopback && may_have_passwordless_user(n))
 		upgrade_report_add(n, UPGRADE_BREAKS,

@@ -43,10 +43,11 @@ static bool is_member(const struct fleet_host *host, const struct node_status *s
 {
 	const struct member_status *member = members_at(status, host->node);
 	const struct node_status *own = context_query(host->name);
+	bool is_dismissed = node_status_is(own, CTL_NODE_REMOVED) ||
+			    node_status_is(own, CTL_NODE_LEAVING) ||
+			    node_status_is(own, CTL_NODE_OTHER);
 
-	if (members_have_quorum(own) && !node_status_is(own, CTL_NODE_REMOVED) &&
-	    !node_status_is(own, CTL_NODE_LEAVING) && members_at(own, host->node) &&
-	    !node_status_is(own, CTL_NODE_OTHER))
+	if (members_have_quorum(own) && members_at(own, host->node) && !is_dismissed)
 		return true;
 	return member && (!member->is_heard || strcmp(member->address, plan_ip(host)) == 0);
 }
@@ -87,8 +88,10 @@ void wipe_offer(const struct ctl_call *call, const char *host, const char *membe
 		"%s still has the node's data and secrets; to stop and wipe it, run: cairnctl node "
 		"wipe %s",
 		host, host);
-	if (args_option(call, "yes") || args_option(call, "no-wait") ||
-	    !user_is_terminal(STDIN_FILENO) || context_query(host)->trouble)
+	bool is_unattended = args_option(call, "yes") || args_option(call, "no-wait") ||
+			     !user_is_terminal(STDIN_FILENO);
+
+	if (is_unattended || context_query(host)->trouble)
 		return;
 	fprintf(stderr, "wipe it now? [y/N] ");
 	if (!fgets(line, sizeof(line), stdin) || (line[0] != 'y' && line[0] != 'Y'))

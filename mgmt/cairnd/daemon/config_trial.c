@@ -281,7 +281,9 @@ static const char *find_missing(const struct daemon *d, const struct api_view *v
 
 	if (t->dataplane && !dataplane_works(d, view))
 		return "the node";
-	if (t->device && view->region && !view->foreign && is_unproven(&view->region->port[0]))
+	bool has_port_counters = view->region && !view->foreign;
+
+	if (t->device && has_port_counters && is_unproven(&view->region->port[0]))
 		return "the network device";
 	if (!hosts_work(d))
 		return "a hosted database";

@@ -98,7 +98,9 @@ static void add_change(struct gauge *u, const struct framer *f, struct text head
 	} else if (text_is(framer_word(f, 1), "setname")) {
 		set_text(c.name, &c.sets_name, command_head_word(head, 2));
 	}
-	if ((c.sets_user || c.sets_name || c.sets_db) && u->changes.bytes < CHANGES_MAX * sizeof(c))
+	bool is_change = c.sets_user || c.sets_name || c.sets_db;
+
+	if (is_change && u->changes.bytes < CHANGES_MAX * sizeof(c))
 		buffer_add(&u->changes, (struct text) { (const uint8_t *)&c, sizeof(c) });
 }
 
@@ -156,8 +158,9 @@ static void add_to_batch(struct gauge *u, const struct framer *f, struct text he
 	struct batch *b =
 		u->answered < u->batches.bytes ? batch_at(u, u->batches.bytes - sizeof(*b)) : NULL;
 	bool is_full = u->batches.bytes - u->released >= BATCHES_MAX * sizeof(*b);
+	bool fits_last = b && b->began_ns == u->arrived_ns && b->blocks == blocks;
 
-	if (!b || (!is_full && (b->began_ns != u->arrived_ns || b->blocks != blocks))) {
+	if (!b || (!fits_last && !is_full)) {
 		b = (struct batch *)buffer_reserve(&u->batches, sizeof(*b));
 		u->batches.bytes += sizeof(*b);
 		memset(b, 0, offsetof(struct batch, head));

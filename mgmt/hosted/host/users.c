@@ -172,20 +172,27 @@ static bool may_use_database(const struct users *u, struct text line)
 	return !is_limited;
 }
 
+static bool is_known_rule(struct text rule)
+{
+	bool is_flag = text_is(rule, "on") || text_is(rule, "nopass");
+
+	return memchr("#~%&+-", rule.data[0], 6) || is_flag || user_line_is_limit(rule);
+}
+
 /* As in the gateway, an unknown rule disables its user. A selector would escape the denials. */
 static bool is_on(struct text line)
 {
 	USER_LINE_FOREACH (rule, line)
-		if (!memchr("#~%&+-", rule.data[0], 6) && !text_is(rule, "on") &&
-		    !text_is(rule, "nopass") && !user_line_is_limit(rule))
+		if (!is_known_rule(rule))
 			return false;
 	return user_line_has(line, text_of("on"));
 }
 
 static bool is_admitted(const struct users *u, struct text line, bool needs_password)
 {
-	return is_on(line) && may_use_database(u, line) &&
-	       !(needs_password && user_line_has(line, text_of("nopass")));
+	bool lacks_password = needs_password && user_line_has(line, text_of("nopass"));
+
+	return is_on(line) && may_use_database(u, line) && !lacks_password;
 }
 
 static bool is_enabled(const struct users *u, struct text line)

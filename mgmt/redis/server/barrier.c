@@ -39,8 +39,9 @@ static uint32_t first_unused(const struct barriers *all)
 
 bool barriers_are_due(const struct barriers *all, bool is_busy, uint64_t now_ns)
 {
-	return all->wanted > all->sent && first_unused(all) < BARRIERS_MAX &&
-	       (!is_busy || now_ns - all->wanted_ns >= GATHER_NS);
+	bool is_gathering = is_busy && now_ns - all->wanted_ns < GATHER_NS;
+
+	return all->wanted > all->sent && first_unused(all) < BARRIERS_MAX && !is_gathering;
 }
 
 struct barrier *barriers_start(struct barriers *all, uint64_t shards, bool is_raft)

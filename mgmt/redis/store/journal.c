@@ -69,8 +69,10 @@ static bool append(const struct journal *j, struct buffer *list, struct journal_
 
 	for (const uint8_t *at = rest.data; j->groups && !is_like && journal_take(&rest, &old);
 	     at = rest.data) {
-		is_like = old.stamp > after && e.stamp < old.last_us + GROUP_US &&
-			  text_equal(old.user, e.user) && text_equal(old.subject, e.subject);
+		bool is_recent = old.stamp > after && e.stamp < old.last_us + GROUP_US;
+
+		is_like = is_recent && text_equal(old.user, e.user) &&
+			  text_equal(old.subject, e.subject);
 		if (!is_like)
 			continue;
 		e.id = old.id;

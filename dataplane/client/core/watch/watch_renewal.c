@@ -42,9 +42,9 @@ void watch_renewal_note_barrier(struct watch_client *c, const struct lane *l)
 static bool is_idle(const struct watch *w, const struct lane *l)
 {
 	const bool is_current = l->sync == SYNC_DONE && !l->scanning && !l->scan_due;
-	const bool has_reads = w->stale_count != 0 || w->reads != 0;
+	const bool has_work = l->failing || w->stale_count != 0 || w->reads != 0;
 
-	return has_renewals(w) && is_current && !l->failing && !has_reads;
+	return has_renewals(w) && is_current && !has_work;
 }
 
 /* Returns the idle poll that has this short ID and has been sent in the session, or NULL. */
@@ -54,8 +54,9 @@ static struct op *find_poll(const struct watch_client *c, uint32_t session, uint
 	uint32_t index =
 		session_shard(core, &core->sessions[session])->ring[id_slot(ID_POLL | short_id)];
 	struct op *op = index == NONE ? NULL : &core->ops[index];
+	const bool is_sent_in_session = op && op->state == OP_SENT && op->session == session;
 
-	if (!op || !op->watch || op->state != OP_SENT || op->session != session)
+	if (!is_sent_in_session || !op->watch)
 		return NULL;
 	return is_idle(c->requests[op->tag].watch, c->requests[op->tag].lane) ? op : NULL;
 }

@@ -40,9 +40,9 @@ void basics_echo(struct request *r)
 bool basics_find_selected(const struct request *r, uint8_t *ret_db)
 {
 	int64_t db;
+	bool is_database = text_integer(r->argv[1], &db) && db >= 0 && db < CALL_DATABASES;
 
-	if (share_is_partial(&r->connection->share) || !text_integer(r->argv[1], &db) || db < 0 ||
-	    db >= CALL_DATABASES)
+	if (share_is_partial(&r->connection->share) || !is_database)
 		return false;
 	*ret_db = (uint8_t)db;
 	return true;

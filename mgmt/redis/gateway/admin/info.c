@@ -236,7 +236,9 @@ static void keyspace(const struct connection *c, struct buffer *out)
 	uint32_t shares = is_partial ? g->settings.cluster_masters : 1;
 
 	for (uint8_t db = 0; db < CALL_DATABASES; db++) {
-		if ((is_partial && db != c->db) || !c->user || !user_may_use_db(c->user, db))
+		bool is_served = !is_partial || db == c->db;
+
+		if (!is_served || !c->user || !user_may_use_db(c->user, db))
 			continue;
 		struct backend_database d = backend_database(g->queues.backend, db);
 		uint64_t keys = (d.keys + shares - 1) / shares;

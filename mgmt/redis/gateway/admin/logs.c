@@ -218,8 +218,10 @@ static struct journal *journal_of(const struct request *r)
 
 static bool is_reset(const struct request *r)
 {
-	return r->command->serve == logs_slow_reset ||
-	       (r->command->serve == logs_acl && r->argc == 3 && text_is(r->argv[2], "reset"));
+	bool is_acl_reset =
+		r->command->serve == logs_acl && r->argc == 3 && text_is(r->argv[2], "reset");
+
+	return r->command->serve == logs_slow_reset || is_acl_reset;
 }
 
 static uint64_t count_wanted(const struct request *r)
@@ -302,11 +304,11 @@ static void start(struct request *r)
 static void start_if_valid(struct request *r, int64_t count_min, const char *error)
 {
 	int64_t count = 0;
+	bool has_count = r->argc == 3 && !is_reset(r);
 
 	if (r->argc > 3)
 		reply_error(&r->reply, REPLY_ARITY, r->command->name);
-	else if (r->argc == 3 && !is_reset(r) &&
-		 (!text_integer(r->argv[2], &count) || count < count_min))
+	else if (has_count && (!text_integer(r->argv[2], &count) || count < count_min))
 		reply_error(&r->reply, "%s", error);
 	if (reply_is_error(&r->reply))
 		request_finish(r, OUTCOME_OK);

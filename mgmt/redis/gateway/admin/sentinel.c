@@ -504,9 +504,9 @@ static void lost(struct roster *roster)
 
 	LIST_FOREACH (link, &g->connections) {
 		struct connection *c = CONTAINER(link, struct connection, link);
+		bool is_recipient = is_listener(c) && may_find_gateway(c);
 
-		if (g->drain.stage == DRAIN_NONE && is_listener(c) && may_find_gateway(c) &&
-		    address_of(c, &a))
+		if (g->drain.stage == DRAIN_NONE && is_recipient && address_of(c, &a))
 			announce_to(c, &a);
 	}
 }

@@ -309,8 +309,10 @@ static bool is_in_later_list(struct txn_job *j, const uint8_t *in, uint32_t byte
 		j->list_count = (uint8_t)min_u32(in[0], LOCK_LISTS_MAX);
 		return j->list_count != 0;
 	}
-	return q->list != 0 && q->list < j->list_count &&
-	       bytes == TXN_RECORD_ITEM_BYTES + sizeof(q->ticket) && in[0] == TXN_UNCHANGED;
+	const bool is_missing =
+		bytes == TXN_RECORD_ITEM_BYTES + sizeof(q->ticket) && in[0] == TXN_UNCHANGED;
+
+	return q->list != 0 && q->list < j->list_count && is_missing;
 }
 
 static void excerpt_finish(struct txn_job *j)

@@ -111,8 +111,9 @@ enum status txn_record_encode(struct txn_job *j)
 
 	j->split = is_split ? (uint8_t)((values - 1) / BODY_BYTES_MAX + 1) : 0;
 	j->list_count = 0;
-	if ((is_split && !txn_buffer_resize(&j->record[LOCK_RECORD_VALUES], (uint32_t)values)) ||
-	    !txn_buffer_resize(main, (uint32_t)bytes) || (has_lists && !txn_lists_encode(j)))
+	if (is_split && !txn_buffer_resize(&j->record[LOCK_RECORD_VALUES], (uint32_t)values))
+		return STATUS_BUSY;
+	if (!txn_buffer_resize(main, (uint32_t)bytes) || (has_lists && !txn_lists_encode(j)))
 		return STATUS_BUSY;
 	main->data[0] = has_lists ? TXN_RECORD_LISTS : TXN_RECORD_ITEMS;
 	main->data[1] = j->split;
