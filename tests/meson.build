@@ -450,7 +450,7 @@ endif
 # the sanitizers.
 unit_tests_slow = ['membership_rival', 'worker_ring', 'client_lives', 'worker_clients',
   'raft_throttle', 'membership_identity', 'membership_late', 'service_survivors', 'wal_ring',
-  'worker_copy']
+  'worker_copy', 'membership_clone', 'membership_new_disk']
 # Fixtures create and destroy nodes repeatedly. Keeping freed memory avoids the page faults.
 unit_env = ['GLIBC_TUNABLES=glibc.malloc.mmap_max=0:glibc.malloc.trim_threshold=4000000000']
 unit_sources = {}
