@@ -3,6 +3,7 @@
 #include "dataplane/shards/shards.h"
 
 #include "dataplane/space/budget.h"
+#include "dataplane/space/joining.h"
 #include "replication/core/space/prune.h"
 #include "replication/core/space/reserve.h"
 #include "replication/replica.h"
@@ -127,16 +128,9 @@ static bool can_evict_stale(struct shards *s)
  */
 static bool join_cannot_fit(const struct shards *s)
 {
-	uint8_t shadows = s->base->shard_count ? replica_view(s->base->own[0])->shadows : 0;
-
-	if (!(shadows & 1u << s->base->sb.node) || shards_joined(s))
+	if (!joining_is_shadow(s) || shards_joined(s))
 		return false;
-	if (s->log->fill == LOG_OVERFULL)
-		return true;
-	for (uint16_t i = 0; i < s->base->shard_count; i++)
-		if (replica_status(s->base->own[i]).others_have_room)
-			return true;
-	return false;
+	return s->log->fill == LOG_OVERFULL || joining_members_have_space(s);
 }
 
 /* May read the whole store, so it is called only when a join has run out of space. */

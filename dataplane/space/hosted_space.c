@@ -5,6 +5,7 @@
  */
 #include "dataplane/shards/shards.h"
 
+#include "dataplane/space/joining.h"
 #include "dataplane/telemetry/client_space.h"
 #include "replication/core/crc.h"
 #include "replication/replica_inspect.h"
@@ -140,24 +141,18 @@ static bool blocks_join(const struct shards *s)
 {
 	bool has_unused_space = s->hosted.held.bytes > s->low_blob;
 
-	if (!has_unused_space || !(replica_view(s->base->own[0])->shadows >> s->base->sb.node & 1))
+	if (!has_unused_space || !joining_is_shadow(s))
 		return false;
 	struct store_usage u = store_usage(s->store);
 	uint64_t used =
 		u.blob_used - min_u64(u.blob_used, bodies_reclaimable_bytes(s->log->bodies));
 
-	if (used + s->hosted.held.bytes <= u.blob_bytes)
-		return false;
-	for (uint16_t i = 0; i < s->base->shard_count; i++)
-		if (replica_status(s->base->own[i]).others_have_room)
-			return true;
-	return false;
+	return used + s->hosted.held.bytes > u.blob_bytes && joining_members_have_space(s);
 }
 
 bool hosted_space_admits_member(struct shards *s)
 {
-	if (s->base->shard_count == 0 ||
-	    !(replica_view(s->base->own[0])->shadows >> s->base->sb.node & 1))
+	if (!joining_is_shadow(s))
 		return true;
 	hosted_space_housekeep(s); /* the catalog may have just arrived */
 	return !blocks_join(s);

@@ -652,12 +652,6 @@ void client_begin_detached(struct cairn *c, struct client_op *op, struct detache
 	c->slots[client_begin(c, op, 0, CAIRN_GET)].detached = d;
 }
 
-void client_send(struct cairn *c)
-{
-	c->now_ns = client_clock_ns();
-	go_on(c);
-}
-
 /* Reads the socket before any timer runs, because the response may have arrived long ago. */
 void client_await(struct cairn *c, const struct detached *d)
 {
