@@ -7,9 +7,8 @@
 #include "perf/qualify/cpus.h"
 #include "perf/qualify/sysfs.h"
 
-#define XDP_QUEUES_MAX 16u
-#define MTU_MIN	       1460
-#define LAYERS_MAX     4u /* of bridges, bonds and VLANs */
+#define MTU_MIN	   1460
+#define LAYERS_MAX 4u /* of bridges, bonds and VLANs */
 
 struct port {
 	struct qualify *q;
@@ -29,13 +28,12 @@ static const struct nic *find_nic(const struct port *p, const char *name)
 static void check_queues(const struct port *p, const struct nic *nic)
 {
 	unsigned workers = (unsigned)p->q->config->cpu_workers;
-	bool too_many = string_starts_with(p->device, "af_xdp") && nic->queues > XDP_QUEUES_MAX;
 
 	qualify_add(p->q, "queues", "receive queues of %s: %u; workers: %u", nic->interface,
 		    nic->queues, workers);
-	if (too_many || nic->queues < workers)
-		qualify_flag(p->q, too_many ? QUALIFY_FAILED : QUALIFY_WARNING,
-			     "ethtool -L %s combined %u", nic->interface, workers);
+	if (nic->queues < workers)
+		qualify_flag(p->q, QUALIFY_WARNING, "ethtool -L %s combined %u", nic->interface,
+			     workers);
 }
 
 static void check_link(struct qualify *q, const char *name, enum qualify_result if_down)

@@ -150,6 +150,22 @@ static void kernel_ports(void **state)
 	expect(qualify_ports, "nic=warning link=ok link=warning queues=ok numa=ok", "mtu 1500");
 }
 
+static void af_xdp_accepts_many_queues(void **state)
+{
+	char path[128];
+
+	(void)state;
+	link_to(NET "eth1/device", NIC);
+	put(NET "eth1/mtu", "1500");
+	put(NET "eth1/carrier", "1");
+	for (unsigned i = 0; i < 17; i++) {
+		snprintf(path, sizeof(path), NET "eth1/queues/rx-%u/rps_cpus", i);
+		put(path, "0");
+	}
+	snprintf(config.net_device, sizeof(config.net_device), "af_xdp:eth1");
+	expect(qualify_ports, "nic=ok link=ok queues=ok numa=ok", "queues of eth1: 17");
+}
+
 static void cores(void **state)
 {
 	(void)state;
@@ -301,6 +317,7 @@ int main(void)
 						tear_down),
 		cmocka_unit_test_setup_teardown(bypass_ports, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(kernel_ports, set_up, tear_down),
+		cmocka_unit_test_setup_teardown(af_xdp_accepts_many_queues, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(polling_that_starves_the_disk_is_reported, set_up,
 						tear_down),
 		cmocka_unit_test_setup_teardown(cores, set_up, tear_down),
