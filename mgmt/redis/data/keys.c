@@ -4,6 +4,7 @@
 #include "replication/core/time_units.h"
 
 #define SAME_OBJECT    "ERR source and destination objects are the same"
+#define ATTACHED       "ERR the source key is attached to a lease; detach it with PERSIST first"
 #define ENTRY_BYTES    84 /* the store's overhead per key */
 #define EMBEDDED_BYTES 44u
 
@@ -167,10 +168,23 @@ void keys_ttl(struct call *c)
 
 /* ---- RENAME, MOVE and COPY ---- */
 
-static void move(struct call *c)
+/* The gateway cannot attach a key to a lease, so the destination would outlive it. */
+static bool copy(struct call *c)
 {
-	item_assign(call_item(c, 1), call_item(c, 0), call_now_ms(c));
+	struct item *from = call_item(c, 0);
+
+	if (keys_is_volatile(c, from) && item_left_ms(from, call_now_ms(c)) == 0)
+		return reply_error(c->reply, ATTACHED);
+	item_assign(call_item(c, 1), from, call_now_ms(c));
+	return true;
+}
+
+static bool move(struct call *c)
+{
+	if (!copy(c))
+		return false;
 	item_delete(call_item(c, 0));
+	return true;
 }
 
 void keys_rename(struct call *c)
@@ -184,8 +198,8 @@ void keys_rename(struct call *c)
 	bool moves = call_item(c, 0) != call_item(c, 1) &&
 		     (replaces || !item_exists(call_item(c, 1), false));
 
-	if (moves)
-		move(c);
+	if (moves && !move(c))
+		return;
 	if (replaces)
 		reply_ok(c->reply);
 	else
@@ -227,8 +241,8 @@ void keys_move(struct call *c)
 		return;
 	bool moves = item_exists(call_item(c, 0), true) && !item_exists(call_item(c, 1), false);
 
-	if (moves)
-		move(c);
+	if (moves && !move(c))
+		return;
 	reply_integer(c->reply, moves);
 }
 
@@ -258,7 +272,7 @@ void keys_copy(struct call *c)
 	bool copies = item_exists(call_item(c, 0), true) &&
 		      (replaces || !item_exists(call_item(c, 1), false));
 
-	if (copies)
-		item_assign(call_item(c, 1), call_item(c, 0), call_now_ms(c));
+	if (copies && !copy(c))
+		return;
 	reply_integer(c->reply, copies);
 }

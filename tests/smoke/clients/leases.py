@@ -410,13 +410,19 @@ def gateway(lab):
     lab.start()
     lease = lab.out("lease", "grant", "1h")
     kept, detached = ["append", "float", "multi", "x" * 300], ["getex", "persist", "queued", "set"]
-    lab.out("kv", "txn", "-", data="".join(f"put {k} 1 lease {lease}\n" for k in kept + detached))
-    expect("omits TTLs, so 8 of" in lab.ctl("kv", "export", code=1).err, "the export's error")
+    keys = [*kept, *detached, "renamed"]
+    lab.out("kv", "txn", "-", data="".join(f"put {k} 1 lease {lease}\n" for k in keys))
+    expect("omits TTLs, so 9 of" in lab.ctl("kv", "export", code=1).err, "the export's error")
     until(lambda: redis("ttl float")[0] == ":-1", 60, "an attached key reports no TTL")
     for command in "incrbyfloat float 1", "append append 1", f"setrange {kept[3]} 1000 v":
         redis(command)
     replies = redis("multi", "incr multi", "persist queued", "ttl multi", "exec")
     expect(replies[-4:-1] == [":2", ":1", ":-1"], replies)
+    for command in "rename float new", "renamenx float new", "move float 1", "copy float new":
+        replies = redis(command)
+        expect(replies[0] == "-ERR" and "lease;" in replies, (command, replies))
+    replies = redis("multi", "persist renamed", "rename renamed set", "exec")
+    expect(replies[-3:-1] == [":1", "+OK"], replies)
     replies = redis("persist persist") + redis("getex getex persist") + redis("set set 2")
     expect(replies[0] == ":1", replies)
     attached = sorted(lab.out("lease", "show", lease, "--keys").split())
