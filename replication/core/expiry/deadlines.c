@@ -213,8 +213,8 @@ int64_t deadlines_left_ms(struct replica *r, struct value v, uint64_t now_ns)
 }
 
 /*
- * A read-only cluster releases no lock, and may lack a majority of the wall clocks. Neither may
- * keep a key readable. One wrong clock can then fail a read, but it still deletes nothing.
+ * A read-only cluster releases no lock, and any cluster may lack a majority of the wall clocks.
+ * Neither may keep a key readable. One wrong clock can then fail a read, but it deletes nothing.
  */
 bool deadlines_overdue(struct replica *r, struct value v, uint64_t now_ns)
 {
@@ -222,8 +222,8 @@ bool deadlines_overdue(struct replica *r, struct value v, uint64_t now_ns)
 
 	if (!value_deadline(v, &d))
 		return false;
-	if (!read_only_holds(r))
-		return deadlines_left_ms(r, v, now_ns) <= 0;
+	if ((value_lock_bits(v.flags, v.data) & META_HELD) && !read_only_holds(r))
+		return false;
 	if (d.clock == 0 && !lease_is_mark(d.due_ms))
 		return d.due_ms <= deadlines_wall_ms(r, now_ns);
 	return left_by_clock_ms(r, v, now_ns) <= 0;

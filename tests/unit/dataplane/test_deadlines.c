@@ -806,7 +806,10 @@ static void one_clock_is_no_majority(void **state)
 		v.incarnation[n] = rig.node[n].sb.incarnation;
 	rig_install(&v);
 	rig_turn(200 * MS);
-	assert_int_equal(get("k"), STATUS_OK);
+	assert_int_equal(get("k"), STATUS_NOT_SERVING);
+	wall_at_0_ms[0] = TODAY_MS;
+	rig_turn(200 * MS);
+	assert_int_equal(get("k"), STATUS_OK); /* the wrong clock has not deleted it */
 	assert_int_equal(put_for("other", EDIT_IN, 5), STATUS_OK);
 	rig_turn(7 * MS);
 	assert_int_equal(get("other"), STATUS_NOT_FOUND);

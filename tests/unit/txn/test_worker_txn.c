@@ -799,6 +799,34 @@ static void date_passes_without_a_majority_of_clocks(void **state)
 	end_with_locks();
 }
 
+static void date_passes_at_a_sole_writable_member(void **state)
+{
+	struct view view;
+
+	(void)state;
+	rig_engine = ENGINE_HERMES;
+	abandon(false);
+	put_expiring("d", EDIT_AT, wall_ms(&rig.now_ns) + 2000);
+	put_expiring("m", EDIT_AT, lease_mark(1));
+	rig_stop(1);
+	rig_stop(2);
+	view = *replica_view(rig.node[0].worker->base.replica[0]);
+	view.epoch++;
+	view.homes = view.members;
+	view.members = 1;
+	view.recovered &= view.members;
+	rig_install(&view);
+	rig_turn(1500 * MS);
+	assert_value("d", "old");
+	rig_turn(500 * MS);
+	assert_overdue("d", STATUS_NOT_SERVING);
+	assert_snapshots_fail("d", STATUS_NOT_SERVING);
+	assert_value("m", "old");
+	put_expiring("d", EDIT_AT, wall_ms(&rig.now_ns) + 2000);
+	assert_value("d", "old");
+	end_with_locks();
+}
+
 static bool drops_val(const struct netdev_buf *buf)
 {
 	struct frame_info info;
@@ -907,6 +935,7 @@ int main(void)
 		cmocka_unit_test(reads_pass_a_release_in_flight),
 		cmocka_unit_test(overdue_key_outlives_a_release_in_flight),
 		cmocka_unit_test(date_passes_without_a_majority_of_clocks),
+		cmocka_unit_test(date_passes_at_a_sole_writable_member),
 		cmocka_unit_test(a_member_confirms_a_committed_write),
 		cmocka_unit_test(raft_reads_pass_a_commit_without_a_view),
 	};
