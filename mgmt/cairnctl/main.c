@@ -243,9 +243,10 @@ static const struct ctl_command commands[] = {
 	 options_node, node_start, 0, 1, .effect = CTL_CHANGES,
 	 .traits = CTL_ON_NAMED_NODE},
 	{"node stop", "[NODE]", "Stop a node's dataplane until node start",
-	 "The other nodes treat this as a failure. To avoid a pause in service, run node\n"
-	 "drain first. If the cluster cannot spare the node, the command prints a warning,\n"
-	 "and on a terminal asks for confirmation.",
+	 "The other nodes continue immediately, but the node's clients wait briefly before\n"
+	 "they try another node. To avoid that delay, run node drain first. If the cluster\n"
+	 "cannot spare the node, the command prints a warning, and on a terminal asks for\n"
+	 "confirmation.",
 	 options_node_stop, node_stop, 0, 1, .effect = CTL_CHANGES,
 	 .traits = CTL_ON_NAMED_NODE},
 	{"node restart", "[NODE]", "Restart a node's dataplane",
