@@ -252,6 +252,38 @@ static void a_node_without_the_splice_fetches_the_value(void **state)
 	rig_end();
 }
 
+static uint32_t dropped_bytes_min;
+
+/* Drops the fragments, and perhaps the splices, that are sent to node 2. */
+static bool is_long_transfer(const struct netdev_buf *buf)
+{
+	struct wire_header h;
+
+	return wire_header_decode(buf->data + FRAME_HEADERS_BYTES, buf->bytes - FRAME_HEADERS_BYTES,
+				  &h) == WIRE_OK &&
+	       h.kind == WIRE_PEER && h.to == 2 && buf->bytes >= dropped_bytes_min;
+}
+
+static void a_follower_that_misses_a_splice_uses_the_later_ones(void **state)
+{
+	enum { LATER = 5 };
+
+	(void)state;
+	begin(ENGINE_RAFT, RELEASE_CURRENT);
+	rig.drops = is_long_transfer;
+	dropped_bytes_min = 0;
+	write_key(keys, change(keys, (struct splice_change) { 100, 1, 1 }));
+	dropped_bytes_min = PIECE_BYTES;
+	for (uint32_t i = 0; i < LATER; i++)
+		write_key(keys, change(keys, (struct splice_change) { 100, 1, 1 }));
+	assert_int_equal(splices_at(2), 0);
+	rig.drops = NULL;
+	rig_turn(200000000);
+	assert_in_range(splices_at(2), 1, LATER); /* the fetched value crowds the small log */
+	expect_keys();
+	rig_end();
+}
+
 static void a_wrong_splice_is_ignored(void **state)
 {
 	begin(*(uint8_t *)*state, RELEASE_CURRENT);
@@ -325,6 +357,7 @@ int main(void)
 		TEST(a_long_change_fetches_only_its_fragments),
 		TEST(values_survive_laps_and_crashes),
 		TEST(a_node_without_the_splice_fetches_the_value),
+		cmocka_unit_test(a_follower_that_misses_a_splice_uses_the_later_ones),
 		TEST(a_wrong_splice_is_ignored),
 		TEST(an_older_cluster_logs_no_splice),
 		TEST(the_result_counts_in_the_segment_of_its_base),
