@@ -443,9 +443,9 @@ uint16_t replica_clocks(struct replica *r, uint64_t now_ns, uint8_t *out, uint32
 	return bytes;
 }
 
-uint32_t replica_clock_generation(const struct replica *r)
+uint32_t replica_clock_generations(const struct replica *r)
 {
-	return r->clocks.generation;
+	return r->clocks.generations;
 }
 
 uint64_t replica_outage_ms(const struct replica *r)

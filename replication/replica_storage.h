@@ -64,8 +64,8 @@ int64_t replica_ttl_ms(struct replica *r, struct value v, uint64_t now_ns);
  */
 uint16_t replica_clocks(struct replica *r, uint64_t now_ns, uint8_t *out, uint32_t *ret_news);
 
-/* Returns the generation of the clock on which this process sets TTLs, or 0 if it has none. */
-uint32_t replica_clock_generation(const struct replica *r);
+/* Returns a number that grows when the node starts a clock, or learns of another node's new one. */
+uint32_t replica_clock_generations(const struct replica *r);
 
 /* Call regularly with the node's wall clock minus local time. */
 void replica_set_wall(struct replica *r, int64_t offset_ms, uint64_t now_ns);

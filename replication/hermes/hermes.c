@@ -717,6 +717,16 @@ static uint32_t overtake(struct replica *r, struct entry *e, const struct wire_m
 	return outcome_note(r, m, e->hash, OUTCOME_SEEN);
 }
 
+static APART void note_metadata(struct replica *r, const struct entry *e,
+				const struct wire_message *m)
+{
+	struct deadline d;
+
+	tombstone_on_update(r, e, m);
+	if (value_deadline((struct value) { m->value, m->value_bytes, m->flags }, &d))
+		deadlines_learn_clock(r, &d);
+}
+
 /*
  * install: the key's update is this one now, but for its value: that the caller copies, last of all
  * (install_value).
@@ -726,7 +736,7 @@ static inline void install(struct replica *r, struct entry *e, const struct wire
 {
 	digest_on_change(r, e);
 	if (m->flags & (ENTRY_TOMBSTONE | ENTRY_META))
-		tombstone_on_update(r, e, m);
+		note_metadata(r, e, m);
 	e->version = m->ts.version;
 	e->writer = m->ts.writer;
 	e->base = m->prior;

@@ -19,6 +19,9 @@ static inline bool shard_expiry_due(struct replica *r, const struct entry *e)
  */
 const uint8_t *shard_expiry_stamp(struct replica *r, const uint8_t *data, uint32_t bytes);
 
+/* Call this before logging a data entry, which may have a TTL on a new clock. */
+void shard_expiry_on_append(struct replica *r, const struct raft_entry *entry);
+
 /* Proposes an EXPIRE entry, without retransmission. On the leader this steps the Raft core. */
 void shard_expiry_propose(struct replica *r, const struct entry *e, struct actions *a);
 /* Whether the key has the expiry time that the command names. `e` may be NULL. */

@@ -190,6 +190,14 @@ static void skip_empty_transfer(struct replica *r, const struct raft_message *sn
 	effects_discard(rs);
 }
 
+static bool is_edit(const struct raft_record *record)
+{
+	const struct raft_entry *e = &record->entry;
+	const bool is_data = record->kind == RAFT_RECORD_ENTRY && e->kind == RAFT_ENTRY_DATA;
+
+	return is_data && e->bytes != 0 && (e->data[0] & RAFT_ENTRY_EDITS);
+}
+
 uint64_t raft_shard_step_raft(struct replica *r, struct raft_event *ev, struct actions *a)
 {
 	struct raft_shard *rs = raft_shard_of(r);
@@ -213,6 +221,8 @@ uint64_t raft_shard_step_raft(struct replica *r, struct raft_event *ev, struct a
 			break;
 		case RAFT_ACTION_PERSIST:
 			must(x->persist_seq == r->persist_next);
+			if (is_edit(&x->record))
+				shard_expiry_on_append(r, &x->record.entry);
 			persist(r, &x->record, a);
 			break;
 		case RAFT_ACTION_READ:

@@ -99,9 +99,11 @@ static void learn(struct clocks *c, uint8_t node, const struct steady_clock *bou
 	memcpy(all, c->steady[node], sizeof(c->steady[node]));
 	while (s->generation > bound->generation)
 		s++;
-	if (s == all)
+	if (s == all) {
+		c->generations += bound->generation > s->generation;
 		c->revision +=
 			bound->generation > s->generation || (bound->lineage & ~s->lineage) != 0;
+	}
 	if (bound->generation > s->generation) {
 		memmove(s + 1, s, (size_t)(all + CLOCKS_PER_NODE - s) * sizeof(*s));
 		*s = *bound;
@@ -125,6 +127,7 @@ static void begin_generation(struct clocks *c)
 		     1;
 	s->first_ms = s->ns / NSEC_PER_MSEC + 1;
 	s->generation = c->generation = generation;
+	c->generations++;
 	c->revision++;
 }
 

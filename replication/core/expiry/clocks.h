@@ -48,10 +48,11 @@ struct steady_clock {
 struct clocks {
 	uint8_t node;
 	uint32_t incarnation;
-	uint32_t drift_ppm;  /* maximum rate error of any node's clock */
-	uint32_t generation; /* of this process's clock; 0 until it sets a TTL */
-	uint32_t revision;   /* counts jumps, and changes of a newest generation or its lineage */
-	uint64_t base_ns;    /* local time that the bounds refer to; 0 during recovery */
+	uint32_t drift_ppm;   /* maximum rate error of any node's clock */
+	uint32_t generation;  /* of this process's clock; 0 until it sets a TTL */
+	uint32_t revision;    /* counts jumps, and changes of a newest generation or its lineage */
+	uint32_t generations; /* counts the changes of a newest generation alone */
+	uint64_t base_ns;     /* local time that the bounds refer to; 0 during recovery */
 	struct steady_clock steady[NODES_MAX][CLOCKS_PER_NODE]; /* newest first */
 	uint8_t reported;		   /* bitmap of the nodes that have reported their clocks */
 	uint64_t reported_ns[NODES_MAX];   /* local time of each node's last report */

@@ -184,6 +184,16 @@ struct deadline deadlines_begin(struct replica *r, uint64_t ms, uint64_t now_ns)
 	return clocks_begin(&r->clocks, ms, now_ns);
 }
 
+void deadlines_learn_clock(struct replica *r, const struct deadline *d)
+{
+	const uint8_t node = writer_node(d->clock);
+
+	if (node >= NODES_MAX || writer_incarnation(d->clock) <= r->clocks.steady[node]->generation)
+		return;
+	deadlines_update_writers(r, r->now_ns);
+	(void)clocks_left_ms(&r->clocks, d, r->now_ns);
+}
+
 static int64_t left_by_clock_ms(struct replica *r, struct value v, uint64_t now_ns)
 {
 	struct deadline d;

@@ -502,6 +502,33 @@ static void an_outage_counts(void **state)
 	end();
 }
 
+/* The power fails before a node has reported its new clock, and that node never returns. */
+static void an_outage_counts_without_the_node_of_the_ttl(void **state)
+{
+	const uint8_t members = *state ? 7 : 6;
+	struct view v = { .epoch = 2, .members = members, .recovered = members };
+	uint8_t lost = 0;
+
+	begin(state);
+	assert_int_equal(put_for("k", EDIT_IN, 100000), STATUS_OK);
+	while (replica_at(lost)->clocks.generation == 0) /* with Raft, it is the leader's */
+		lost++;
+	for (uint8_t n = 0; n < RIG_NODES; n++)
+		rig_stop(n);
+	rig.now_ns += 200000 * MS;
+	for (uint8_t n = 0; n < RIG_NODES; n++) {
+		rig_start(n);
+		v.incarnation[n] = rig.node[n].sb.incarnation;
+		v.since[n] = 2;
+	}
+	rig_stop(lost);
+	rig_install(&v);
+	rig_turn(1000 * MS);
+	server = lost == 0 ? 1 : 0;
+	assert_int_equal(get("k"), STATUS_NOT_FOUND);
+	end();
+}
+
 static void one_wrong_clock_changes_no_outage(void **state)
 {
 	static const uint64_t wrong_ms[] = { 0, TODAY_MS - YEAR_MS, TODAY_MS + YEAR_MS };
@@ -835,6 +862,7 @@ int main(void)
 		BOTH(wall_clocks_jump),
 		BOTH(all_lose_their_power),
 		BOTH(an_outage_counts),
+		BOTH(an_outage_counts_without_the_node_of_the_ttl),
 		BOTH(one_wrong_clock_changes_no_outage),
 		BOTH(a_step_before_an_outage_does_not_count),
 		BOTH(an_absurd_outage_does_not_count),
