@@ -37,6 +37,13 @@ class Case(NamedTuple):
         return "/".join(self)
 
     @property
+    def xdp(self):
+        """The mode with a standard MTU. For zero-copy, virtio_net maps a static variable for DMA.
+        Behind an IOMMU, arm64 refuses that, because modules are in its vmalloc area."""
+        is_denied = (self.architecture, self.device) == ("arm64", "xdp-virtio")
+        return "native" if is_denied else DEVICES[self.device].xdp
+
+    @property
     def is_refused(self):
         return DEVICES[self.device].kind == "af_xdp" and self.link == "bond"
 

@@ -67,7 +67,8 @@ class Machine(ShellGuest):
         self.shell("mkdir /host && mount -t 9p -o ro,cache=loose,msize=512000 host /host")
         root = f"/host{self.sysroot}"
         self.shell(f"rm -rf /usr /lib /lib64; ln -s {root}/usr {root}/lib* /")
-        self.shell(f"export PATH=/host{self.build}/mgmt:/bin:/usr/sbin:/usr/bin")
+        # BusyBox comes first, so that its commands work even if the share does not.
+        self.shell(f"export PATH=/bin:/host{self.build}/mgmt:/usr/sbin:/usr/bin")
 
     def versions(self):
         qemu = subprocess.check_output([*self.machine.split(), "--version"], text=True)

@@ -31,7 +31,10 @@ class Guest(Machine):
     def __init__(self, lab, build, fetched, iommu):
         run("ip link add wire up type bridge")
         self.nics = [(driver, member) for driver in MODELS for member in (0, 1)]
-        options = "-m 2500"
+        # Behind an IOMMU, QEMU 10.0 corrupts the guest's memory when an element of a split ring
+        # crosses a page boundary. No element of a packed ring does.
+        packed = "on" if iommu == "translating" else "off"
+        options = f"-m 2500 -global virtio-net-device.packed={packed}"
         for i, (driver, _) in enumerate(self.nics):
             has_queues = MODELS[driver] == VIRTIO
             add_tap(f"tap{i}", "multi_queue" * has_queues)

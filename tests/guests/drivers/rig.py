@@ -13,7 +13,6 @@ PATTERN            selects the cases whose names match this regular expression
 
 Needs root."""
 import argparse
-import itertools
 import json
 import pathlib
 import re
@@ -35,6 +34,9 @@ NODE_IP = "10.77.0.3"
 # An emulated CPU can stall for a long time.
 TIMERS = ("heartbeat_us=100000,election_us=1500000,detect_us=8000000,lease_us=8500000,"
           "recover_ms=9000,holddown_ms=9000,slow_ms=20000,slow_factor=0")
+# On a busy machine, the default rate of hellos and retransmissions alone saturates that CPU, and
+# the receive ring overflows. `lab up` does not accept these timers.
+INTERVALS = "[timers]\nhello_us = 500000\nretransmit_us = 200000\nreplay_us = 400000"
 # The results of netdev_plan_buffers for one and two workers, with a queue for each.
 BUFFERS = {"pci": (8192, 13312), "af_xdp": (9216, 15360), "af_packet": (8192, 8192)}
 HUGE_PAGES = 600
@@ -88,9 +90,9 @@ class Node:
 
 def check_port(case, status):
     """Returns what the node reports about its port."""
-    port, device = status["ports"][0], DEVICES[case.device]
+    port = status["ports"][0]
     expect(status["dataplane"]["hugepages"] == (case.pages == "huge"), f"it has {case.pages} pages")
-    expect(case.link == "jumbo" or (port["xdp"] or "") == device.xdp, f"XDP is {port['xdp']}")
+    expect(case.link == "jumbo" or (port["xdp"] or "") == case.xdp, f"XDP is {port['xdp']}")
     expect(port["steering"] in ("none", "flow") or port["fallback"], "a fallback has a reason")
     return {key: port[key] for key in ("xdp", "queues", "steering", "fallback") if port[key]}
 
@@ -145,16 +147,23 @@ def exercise(case, cycles, lab, node, network):
     return result
 
 
+def start_peers(lab, case, network):
+    """Creates the cluster, and leaves node 2 stopped."""
+    lab.up("--links", "veth", "--shards", len(PORTS), "--workers", case.workers,
+           "--keys", 20000, "--value-bytes", "24MiB", "--wal-bytes", "16MiB", "--timers", TIMERS)
+    lab.ctl("lab", "kill", "all", code=0)
+    for path in (config(lab, node) for node in range(3)):
+        path.write_text(path.read_text().replace("[timers]", INTERVALS))
+    for peer in 0, 1:
+        if network.has_jumbo_node():
+            enable_jumbo(lab, peer)
+        lab.ctl("lab", "start", peer, code=0)
+
+
 def run_case(build, guest, case, cycles):
     network = Network(guest, case)
     with Lab(build) as lab:
-        lab.up("--links", "veth", "--shards", len(PORTS), "--workers", case.workers,
-               "--keys", 20000, "--value-bytes", "24MiB", "--wal-bytes", "16MiB",
-               "--timers", TIMERS)
-        lab.ctl("lab", "kill", "all" if network.has_jumbo_node() else 2, code=0)
-        for peer in (0, 1) if network.has_jumbo_node() else ():
-            enable_jumbo(lab, peer)
-            lab.ctl("lab", "start", peer, code=0)
+        start_peers(lab, case, network)
         node = Node(lab, guest)
         with network.connected(lab.description()["bridge"]):
             node.install(case, network.settings())
@@ -172,19 +181,23 @@ def run_case(build, guest, case, cycles):
 
 
 def run_boot(build, guest_build, fetched, cases, cycles):
-    """Runs cases that have the same IOMMU mode."""
+    """Runs and removes the first cases, until one fails or needs another IOMMU mode. A failure may
+    have damaged the guest."""
     isolate()
     with Lab(build) as files:
-        guest = Guest(files, guest_build, fetched, cases[0].iommu)
+        iommu = cases[0].iommu
+        guest = Guest(files, guest_build, fetched, iommu)
         versions = guest.versions()
-        for case in cases:
-            start = time.monotonic()
+        while cases and cases[0].iommu == iommu:
+            case, start = cases.pop(0), time.monotonic()
             try:
                 result = run_case(build, guest, case, cycles)
             except (Failed, subprocess.TimeoutExpired) as failure:
                 result = {"result": "fails", "reason": str(failure)}
             note(f"{case.name}: {json.dumps(result)} ({time.monotonic() - start:.0f} s)")
             yield case.name, result | versions
+            if result["result"] == "fails":
+                return
 
 
 def test(build, args):
@@ -199,9 +212,9 @@ def test(build, args):
              and any(re.search(pattern, case.name) for pattern in options.patterns)]
     expect(cases, f"no case matches {options.patterns}: see cases.py")
     fetched, failed = machine.fetch(guest_build), []
-    cases.sort(key=lambda case: case.iommu)
-    for _, group in itertools.groupby(cases, lambda case: case.iommu):
-        for name, result in run_boot(build, guest_build, fetched, list(group), options.cycles):
+    pending = sorted(cases, key=lambda case: case.iommu)
+    while pending:
+        for name, result in run_boot(build, guest_build, fetched, pending, options.cycles):
             if options.record:
                 table.record(name, result)
             if result["result"] == "fails":
