@@ -421,6 +421,9 @@ unit_tests = [
 if not meson.is_cross_build()
   unit_tests += {'name': 'blockdev_fuse', 'long': true, 'deps': blockdev_file_dep,
     'sources': files('unit/storage/fuse_rig.c')}
+  unit_tests += {'name': 'netdev_bond', 'deps': [dataplane_links_dep, dpdk_headers,
+    declare_dependency(link_args: ['-Wl,--wrap=rte_eal_alarm_set,--wrap=rte_eth_stats_get',
+    '-Wl,--wrap=rte_eal_alarm_cancel,--wrap=idle_clock_ns'])]}
   unit_tests += {'name': 'netdev_flow',
     'deps': [replication_dep, dpdk_headers, declare_dependency(link_with: dataplane_lib)]}
   unit_tests += {'name': 'netdev_log', 'deps': dataplane_links_dep}

@@ -99,7 +99,8 @@ CORE_HEADERS = {"stdint.h", "stdbool.h", "stddef.h", "string.h"}
 SOURCES_OF = {"rte_": [f"dataplane/port/netdev_{part}.c"
                        for part in ("bond", "dpdk", "flow", "pool", "probe", "queue", "setup",
                                     "reconnect", "udp", "wake", "watchdog")]
-              + ["dataplane/client/dpdk/dpdk_queue.c", "tests/unit/dataplane/test_netdev_flow.c",
+              + ["dataplane/client/dpdk/dpdk_queue.c", "tests/unit/dataplane/test_netdev_bond.c",
+                 "tests/unit/dataplane/test_netdev_flow.c",
                  "tests/unit/dataplane/test_netdev_xdp.c"],
               "liburing.h": ["storage/blockdev_file.c", "storage/io_core.c",
                              "mgmt/redis/net/batch_io.c", "tests/unit/storage/test_io_transfer.c"]}

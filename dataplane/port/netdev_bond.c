@@ -111,22 +111,71 @@ static enum port_link link_of(const struct bond *bond, uint16_t member)
 	return info.actor_state & STATE_DISTRIBUTING ? PORT_UP : PORT_SILENT;
 }
 
-static void on_alarm(void *bond)
+/* ---- in DPDK's interrupt thread -------------------------------------------------------------- */
+
+static void read_counters(struct bond *bond, uint16_t i)
 {
-	((struct bond *)bond)->awaits_alarm = false;
+	enum port_link link = link_of(bond, bond->member[i]);
+	struct port_stats *s = &bond->counted[i];
+	bool polled = link != PORT_STANDBY && s->link != PORT_STANDBY;
+	struct rte_eth_stats counted;
+	uint64_t dropped;
+
+	s->link = (uint8_t)link;
+	if (rte_eth_stats_get(bond->member[i], &counted) != 0)
+		return;
+	s->rx_frames = counted.ipackets;
+	s->rx_bytes = counted.ibytes;
+	dropped = counted.imissed + counted.rx_nombuf;
+	/* The driver never reads the standby, so broadcasts overflow its ring. */
+	if (polled && dropped > bond->dropped[i])
+		s->rx_dropped += dropped - bond->dropped[i];
+	bond->dropped[i] = dropped;
+	s->tx_frames = counted.opackets;
+	s->tx_bytes = counted.obytes;
+	s->tx_dropped = counted.oerrors;
 }
 
-static void watch_interrupt_thread(struct bond *bond)
+/*
+ * This thread polls the members' links, so no other thread may query their drivers. For example,
+ * vmxnet3 has a single command register, and reports a lost link if another command intervenes.
+ */
+static void on_alarm(void *context)
 {
-	uint64_t now_ns = idle_clock_ns();
+	struct bond *bond = context;
+
+	for (uint16_t i = 0; i < bond->count; i++)
+		read_counters(bond, i);
+	bond->awaits_alarm = false;
+}
+
+/* ---- in the main thread ---------------------------------------------------------------------- */
+
+/* Takes the last alarm's counters, and sets the next alarm. Returns the number of new drops. */
+static uint64_t collect_counters(struct bond *bond)
+{
+	uint64_t now_ns = idle_clock_ns(), dropped = 0;
 
 	bond->waited_ns += min_u64(now_ns - bond->refreshed_ns, GAP_NS_MAX);
 	bond->refreshed_ns = now_ns;
 	if (atomic_exchange(&bond->awaits_alarm, true))
-		return;
+		return 0;
 	bond->waited_ns = 0;
-	if (rte_eal_alarm_set(USEC_PER_SEC, on_alarm, bond) != 0)
+	for (uint16_t i = 0; i < bond->count; i++) {
+		const struct port_stats *counted = &bond->counted[i];
+		struct port_stats *s = &bond->stats[i];
+
+		dropped += counted->rx_dropped - s->rx_dropped;
+		s->rx_frames = counted->rx_frames;
+		s->rx_bytes = counted->rx_bytes;
+		s->rx_dropped = counted->rx_dropped;
+		s->tx_frames = counted->tx_frames;
+		s->tx_bytes = counted->tx_bytes;
+		s->tx_dropped = counted->tx_dropped;
+	}
+	if (rte_eal_alarm_set(1, on_alarm, bond) != 0)
 		bond->awaits_alarm = false;
+	return dropped;
 }
 
 bool netdev_bond_is_stuck(const struct bond *bond)
@@ -138,33 +187,21 @@ bool netdev_bond_refresh(struct bond *bond, uint64_t *ret_dropped)
 {
 	bool up = false;
 
-	watch_interrupt_thread(bond);
-	*ret_dropped = 0;
+	*ret_dropped = collect_counters(bond);
 	for (uint16_t i = 0; i < bond->count; i++) {
 		enum port_link link = link_of(bond, bond->member[i]);
 		struct port_stats *s = &bond->stats[i];
-		bool polled = link != PORT_STANDBY && s->link != PORT_STANDBY;
-		struct rte_eth_stats counted;
-		uint64_t dropped;
 
 		if ((link == PORT_UP) != (s->link == PORT_UP))
 			bond->failovers++;
 		s->link = (uint8_t)link;
 		up |= link == PORT_UP;
-		if (rte_eth_stats_get(bond->member[i], &counted) != 0)
-			continue;
-		s->rx_frames = counted.ipackets;
-		s->rx_bytes = counted.ibytes;
-		dropped = counted.imissed + counted.rx_nombuf;
-		/* The driver never reads the standby, so broadcasts overflow its ring. */
-		if (polled && dropped > bond->dropped[i]) {
-			s->rx_dropped += dropped - bond->dropped[i];
-			*ret_dropped += dropped - bond->dropped[i];
-		}
-		bond->dropped[i] = dropped;
-		s->tx_frames = counted.opackets;
-		s->tx_bytes = counted.obytes;
-		s->tx_dropped = counted.oerrors;
 	}
 	return up;
+}
+
+void netdev_bond_stop(struct bond *bond)
+{
+	if (bond->awaits_alarm)
+		(void)rte_eal_alarm_cancel(on_alarm, bond);
 }

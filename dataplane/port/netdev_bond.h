@@ -16,10 +16,11 @@ struct bond {
 	uint16_t member[BOND_MEMBERS_MAX];
 	bool lacp;
 	_Atomic uint8_t failovers; /* counts changes in the set of members that carry traffic */
-	uint64_t dropped[BOND_MEMBERS_MAX]; /* the latest counts of the members' drivers */
 	struct port_stats stats[BOND_MEMBERS_MAX];
-	atomic_bool awaits_alarm; /* which DPDK's interrupt thread has yet to run */
 	uint64_t refreshed_ns, waited_ns;
+	atomic_bool awaits_alarm; /* while it is set, DPDK's interrupt thread owns the rest */
+	uint64_t dropped[BOND_MEMBERS_MAX]; /* the latest counts of the members' drivers */
+	struct port_stats counted[BOND_MEMBERS_MAX];
 };
 
 /* Creates the device, which is then configured like a NIC. Returns 0, or -EIO with *error set. */
@@ -32,6 +33,7 @@ int netdev_bond_started(const struct bond *bond);
 /*
  * Updates `stats` and `failovers`. Returns whether any member carries traffic. *ret_dropped is the
  * number of received frames that were dropped since the last call, excluding the standby's.
+ * The counters lag by one call.
  */
 bool netdev_bond_refresh(struct bond *bond, uint64_t *ret_dropped);
 
@@ -40,5 +42,8 @@ bool netdev_bond_refresh(struct bond *bond, uint64_t *ret_dropped);
  * command to a NIC that was reset. Returns whether that thread has stopped running.
  */
 bool netdev_bond_is_stuck(const struct bond *bond);
+
+/* Call before the device is closed. */
+void netdev_bond_stop(struct bond *bond);
 
 #endif

@@ -453,6 +453,7 @@ int netdev_dpdk_open(const struct netdev_dpdk_port *wanted, struct netdev **ret_
 
 static void queue_pairs_close(struct port *port)
 {
+	netdev_bond_stop(&port->bond);
 	for (uint16_t i = 0; i < port->pair_count; i++) {
 		packet_socket_unmap(&port->packet[i]);
 		if (port->pair[i].queue != 0)

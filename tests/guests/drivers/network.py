@@ -4,6 +4,7 @@
 Every tap is a port of the bridge "wire". A case connects that bridge to its lab's."""
 import contextlib
 import pathlib
+import re
 import subprocess
 import sys
 
@@ -45,6 +46,10 @@ class Guest(Machine):
                          f"iommu.passthrough={int(iommu == 'passthrough')} ipv6.disable=1")
         self.shell("echo -bond0 > /sys/class/net/bonding_masters")
         self.release_all()
+
+    def read_from(self, offset):
+        """QEMU prints vmxnet3's warnings into the console's output."""
+        return re.sub(rb"\[vmxnet3\]\[WR\].*\n", b"", super().read_from(offset))
 
     def release_all(self):
         self.shell(f"for n in {PCI}/0000:0[1-9]:*/sriov_numvfs; do echo 0 > $n; done; "

@@ -105,6 +105,8 @@ def cycle_pool(case, cycles, node, host):
     send_bursts(NODE_IP, host, frames)
     after = node.status()
     expect(after["dataplane"]["pid"] == before["dataplane"]["pid"], "the dataplane keeps running")
+    links = [[port["link"] for port in status["ports"]] for status in (before, after)]
+    expect(links[0] == links[1], f"no link changes before the fault: {links}")
     counts = {key: after["ports"][0][key] - before["ports"][0][key]
               for key in ("rx_frames", "rx_dropped", "tx_dropped")}
     expect(counts["rx_frames"] >= frames, f"it receives all {frames} frames: {counts}")
