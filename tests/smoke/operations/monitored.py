@@ -131,8 +131,9 @@ def page(lab):
     browser.press("Enter", "\r")
     expect(browser.value("paused"), "the first thing that a keyboard reaches pauses it")
     browser.press("Enter", "\r")
-    for _ in range(4):  # past the links to the other nodes and the table
-        browser.press("Tab")
+    for _ in range(10):  # past the links to the other nodes and the table
+        if not browser.value("document.activeElement.matches('.curve')"):
+            browser.press("Tab")
     browser.press("ArrowLeft")
     expect(browser.value("CURVES[0].back") == 1, "arrow keys go back on a curve")
     # No node can be given such a name, and no key comes to the port: so as if they could.

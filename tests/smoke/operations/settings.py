@@ -219,6 +219,9 @@ def repair(lab):
     states = {"FAILED", "WAITING"} if ENGINE == "raft" else {"FAILED"}
     force = ["--force", "--yes"] if ENGINE == "raft" else []
     until(lambda: {n["state"] for n in lab.nodes()} <= states, 60, "no node serves")
+    # It may even serve for a while. If its store fills before its turn, the rollout stops.
+    if ENGINE == "raft":
+        lab.ctl("config", "set", "memory.keys_max=20000", *HOSTS, *force, "--wait", "30s")
     lab.ctl("config", "set", "memory.keys_max=20000", *HOSTS, *force, code=0)
     lab.serving()
     expect(lab.ctl("kv", "get", "k3999", code=0).out == "v\n", "data was lost")
