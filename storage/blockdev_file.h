@@ -37,9 +37,9 @@ struct blockdev_file_options {
 int blockdev_file_create(const char *path, uint64_t bytes);
 
 /*
- * The same in two steps, for a file whose start is written at once. An allocated file reads as
- * zeros, but the first write to each block is slow. blockdev_file_fill therefore writes zeros from
- * `at`, normally blockdev_file_written_end, to the end. It leaves a block device unchanged.
+ * These two replace blockdev_file_create if the caller writes the file's start immediately. An
+ * allocated file reads as zeros, but the first write to each block is slow. blockdev_file_fill
+ * therefore writes zeros from `at` to the end. It leaves a block device unchanged.
  */
 int blockdev_file_allocate(const char *path, uint64_t bytes);
 int blockdev_file_fill(const char *path, uint64_t at);

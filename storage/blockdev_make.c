@@ -76,17 +76,22 @@ static int allocate(int fd, uint64_t at, uint64_t end)
 /* Durably zero-fills the file from `at` to `end`. */
 static int fill(int fd, uint64_t at, uint64_t end)
 {
-	int rc = at < end ? allocate(fd, at, end) : 0;
-
-	if (rc < 0)
-		return rc;
 	set_direct(fd, true);
-	rc = write_zeros(fd, at, end);
+	int rc = write_zeros(fd, at, end);
+
 	if (rc == -EINVAL) { /* O_DIRECT may be rejected only at the first write */
 		set_direct(fd, false);
 		rc = write_zeros(fd, at, end);
 	}
 	return rc == 0 && fsync(fd) < 0 ? -errno : rc;
+}
+
+/* XFS needs free space to allocate a range even if it is allocated already, so do that once. */
+static int append_zeros(int fd, uint64_t at, uint64_t end)
+{
+	const int rc = allocate(fd, at, end);
+
+	return rc < 0 ? rc : fill(fd, at, end);
 }
 
 static int create(const char *path, uint64_t bytes, int (*prepare)(int, uint64_t, uint64_t))
@@ -110,7 +115,7 @@ static int create(const char *path, uint64_t bytes, int (*prepare)(int, uint64_t
 
 int blockdev_file_create(const char *path, uint64_t bytes)
 {
-	return create(path, bytes, fill);
+	return create(path, bytes, append_zeros);
 }
 
 int blockdev_file_allocate(const char *path, uint64_t bytes)
@@ -159,7 +164,7 @@ int blockdev_file_extend(const char *path, uint64_t bytes)
 	if (rc == 0 && !S_ISREG(st.st_mode))
 		rc = lseek(fd, 0, SEEK_END) < (off_t)bytes ? -ENOSPC : 0;
 	else if (rc == 0 && (uint64_t)st.st_size < bytes)
-		rc = fill(fd, (uint64_t)st.st_size, bytes);
+		rc = append_zeros(fd, (uint64_t)st.st_size, bytes);
 	if (rc < 0 && S_ISREG(st.st_mode))
 		(void)!ftruncate(fd, st.st_size);
 	close(fd);

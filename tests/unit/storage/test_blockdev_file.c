@@ -129,6 +129,36 @@ static void create_refuses(void **state)
 	assert_int_equal(blockdev_file_create(path, FILE_BYTES), -EEXIST);
 }
 
+static void filling_keeps_what_was_written(void **state)
+{
+	struct blockdev *dev;
+
+	(void)state;
+	unlink(path);
+	assert_int_equal(blockdev_file_allocate(path, FILE_BYTES), 0);
+	assert_int_equal(blockdev_file_open(path, &backend, &dev), 0);
+	memset(in, 0x5a, BLOCK_BYTES);
+	for (uint64_t block = 3; block > 1; block--) {
+		assert_int_equal(blockdev_write(dev, block, in, BLOCK_BYTES, block * BLOCK_BYTES),
+				 0);
+		assert_int_equal(finish(dev, block), BLOCK_BYTES);
+	}
+	const uint64_t written_end = blockdev_file_written_end(dev);
+
+	blockdev_file_close(dev);
+	assert_int_equal(written_end, 4 * BLOCK_BYTES);
+	assert_int_equal(blockdev_file_fill(path, written_end), 0);
+	assert_int_equal(blockdev_file_open(path, &backend, &dev), 0);
+	assert_int_equal(blockdev_bytes(dev), FILE_BYTES);
+	for (uint64_t block = 3; block < 5; block++) {
+		assert_int_equal(blockdev_read(dev, block, in, BLOCK_BYTES, block * BLOCK_BYTES),
+				 0);
+		assert_int_equal(finish(dev, block), BLOCK_BYTES);
+		assert_int_equal(in[BLOCK_BYTES - 1], block == 3 ? 0x5a : 0);
+	}
+	blockdev_file_close(dev);
+}
+
 static void open_refuses(void **state)
 {
 	struct blockdev *dev = NULL, *second = NULL;
@@ -369,7 +399,8 @@ static void without_direct_io(void **state)
 static void write_block(struct blockdev *dev, uint64_t token, uint64_t block)
 {
 	assert_int_equal(blockdev_write(dev, token, out + token % 4 * BLOCK_BYTES, BLOCK_BYTES,
-					block * BLOCK_BYTES), 0);
+					block * BLOCK_BYTES),
+			 0);
 }
 
 /* Returns a device whose thread is held in a write with token 0. */
@@ -520,6 +551,7 @@ int main(void)
 		cmocka_unit_test(shared),
 		cmocka_unit_test(holes),
 		cmocka_unit_test(no_wakeup_is_lost),
+		cmocka_unit_test(filling_keeps_what_was_written),
 		cmocka_unit_test(paused_disk),
 		cmocka_unit_test(failure_is_final),
 		cmocka_unit_test(thread_leaves_the_polling_core),
