@@ -18,7 +18,7 @@ struct bond {
 	_Atomic uint8_t failovers; /* counts changes in the set of members that carry traffic */
 	struct port_stats stats[BOND_MEMBERS_MAX];
 	uint64_t refreshed_ns, waited_ns;
-	atomic_bool awaits_alarm; /* while it is set, DPDK's interrupt thread owns the rest */
+	atomic_bool awaits_alarm; /* while it is set, DPDK's interrupt thread owns the next two */
 	uint64_t dropped[BOND_MEMBERS_MAX]; /* the latest counts of the members' drivers */
 	struct port_stats counted[BOND_MEMBERS_MAX];
 };

@@ -529,6 +529,24 @@ static void an_outage_counts_without_the_node_of_the_ttl(void **state)
 	end();
 }
 
+static void a_client_cannot_advance_a_clock(void **state)
+{
+	struct edit e = { .timing = EDIT_IN,
+			  .deadline = { .due_ms = YEAR_MS, .began_ms = YEAR_MS } };
+
+	begin(state);
+	assert_int_equal(put_for("k", EDIT_IN, 100000), STATUS_OK);
+	for (uint8_t n = 0; n < RIG_NODES; n++) {
+		e.deadline.clock = writer_make(n, 1000);
+		e.change = EDIT_PUT;
+		assert_int_equal(edit("other", e, "", "7"), STATUS_OK);
+		e.change = EDIT_DELETE;
+		assert_int_equal(edit("other", e, "", ""), STATUS_OK);
+	}
+	expect("k", "7", 1, 99000, 100000);
+	end();
+}
+
 static void one_wrong_clock_changes_no_outage(void **state)
 {
 	static const uint64_t wrong_ms[] = { 0, TODAY_MS - YEAR_MS, TODAY_MS + YEAR_MS };
@@ -863,6 +881,7 @@ int main(void)
 		BOTH(all_lose_their_power),
 		BOTH(an_outage_counts),
 		BOTH(an_outage_counts_without_the_node_of_the_ttl),
+		BOTH(a_client_cannot_advance_a_clock),
 		BOTH(one_wrong_clock_changes_no_outage),
 		BOTH(a_step_before_an_outage_does_not_count),
 		BOTH(an_absurd_outage_does_not_count),
