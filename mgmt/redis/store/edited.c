@@ -23,13 +23,6 @@ struct edited_value {
 	uint8_t name[];
 };
 
-void edited_init(struct edited_values *all, struct backend *backend, const struct alarms *alarms)
-{
-	list_init(&all->by_use);
-	all->backend = backend;
-	all->alarms = alarms;
-}
-
 static uint64_t memory_of(const struct edited_value *v)
 {
 	return sizeof(*v) + v->entry.name.bytes + v->value.capacity +
@@ -62,8 +55,31 @@ static void shrink(struct edited_values *all, uint64_t bytes)
 	}
 }
 
+/* Frees the expired copies, and leaves their memory to the cache of direct reads. */
+static void trim(struct edited_values *all)
+{
+	shrink(all, backend_share_cache(all->backend, all->bytes));
+	(void)backend_share_cache(all->backend, all->bytes);
+	if (all->bytes != 0 && list_is_empty(&all->expiry.link))
+		alarm_set(all->alarms, &all->expiry, KEPT_NS);
+}
+
+static void on_expiry(struct alarm *t)
+{
+	trim(CONTAINER(t, struct edited_values, expiry));
+}
+
+void edited_init(struct edited_values *all, struct backend *backend, struct alarms *alarms)
+{
+	list_init(&all->by_use);
+	alarm_init(&all->expiry, on_expiry);
+	all->backend = backend;
+	all->alarms = alarms;
+}
+
 void edited_free_all(struct edited_values *all)
 {
+	alarm_stop(&all->expiry);
 	shrink(all, 0);
 	table_free(&all->table);
 }
@@ -178,5 +194,5 @@ void edited_end(struct edited_values *all, struct edited_value *v,
 	list_init(&v->use);
 	list_add(&all->by_use, &v->use);
 	all->bytes += memory_of(v);
-	shrink(all, backend_share_cache(all->backend, all->bytes));
+	trim(all);
 }

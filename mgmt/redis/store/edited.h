@@ -20,10 +20,11 @@ struct edited_values {
 	struct list by_use; /* the least recently used first */
 	uint64_t bytes;
 	struct backend *backend;
-	const struct alarms *alarms;
+	struct alarms *alarms;
+	struct alarm expiry; /* pending while there are copies */
 };
 
-void edited_init(struct edited_values *all, struct backend *backend, const struct alarms *alarms);
+void edited_init(struct edited_values *all, struct backend *backend, struct alarms *alarms);
 void edited_free_all(struct edited_values *all);
 
 /* `key` is the key's entry in a table with the same seed. */

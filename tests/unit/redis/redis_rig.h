@@ -26,6 +26,7 @@ struct backend {
 	struct backend_watcher *watcher;
 	struct buffer watched;
 	uint64_t watched_version; /* as last reported; 0 for an absent key */
+	uint64_t shared_cache_bytes;
 	/* For tests to set. */
 	bool refuses_watch, delays_watch;
 	bool is_cut_off;

@@ -102,6 +102,16 @@ static void a_hash_grows_to_the_size_of_a_string(void **state)
 	talk(&b, "hstrlen h big;hlen h", ":1048000;:2");
 }
 
+static void an_unused_copy_returns_its_memory(void **state)
+{
+	(void)state;
+	talk(&a, "set k @100000", "+OK");
+	expect_splice("append k end", ":100003", 3);
+	assert_true(rig->backend[0].shared_cache_bytes > 100000);
+	rig_run(rig, 2100);
+	assert_int_equal(rig->backend[0].shared_cache_bytes, 0);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -111,6 +121,7 @@ int main(void)
 		TEST(the_next_change_reads_no_value),
 		TEST(a_copy_is_not_used_after_another_write),
 		TEST(a_failed_write_leaves_no_copy),
+		TEST(an_unused_copy_returns_its_memory),
 		TEST(a_hash_grows_to_the_size_of_a_string),
 	};
 
