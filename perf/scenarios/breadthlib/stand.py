@@ -22,6 +22,8 @@ from harness.ports import free_port
 
 Client: Any = resp.Client  # the harness has no annotations
 TIMEOUT_SECS = 600
+FEW_KEYS = 5000
+COLLECTION_SECS = 5
 FILL_BYTES = 2 * MIB  # in one pipeline
 PEER_LOG_BYTES = 256 * MIB  # a longer log is rewritten between rows, to limit disk use
 # A slow request must be timed. With the defaults, the gateway would fail it after 0.9 s.
@@ -103,6 +105,8 @@ class Stand:
         sides, replies = [], []
         for side in self.cairn, *self.peers:
             call(side.address, "FLUSHALL")
+            if side is self.cairn:
+                self.await_collection()
             fill(side, row)
             try:
                 if side is not self.cairn or not row.case.call:
@@ -114,6 +118,13 @@ class Stand:
         if not row.case.varies and any(other != replies[0] for other in replies):
             raise Failed(f"the systems' replies differ: {[f'{one!r:.60}' for one in replies]}")
         return sides
+
+    def await_collection(self) -> None:
+        """A listing would otherwise have to skip the tombstones of the previous row's keys. The
+        count includes keys that a flush keeps, so it may never fall that far."""
+        end = time.monotonic() + COLLECTION_SECS
+        while self.lab.metrics()["cairn_keys"] > FEW_KEYS and time.monotonic() < end:
+            time.sleep(0.1)
 
     def command(self, side: Side, row: Row) -> list[str]:
         path, case = Path(self.work.path("input")), row.case
