@@ -14,4 +14,9 @@ void config_reads_choose(struct config *c, const char *root);
 /* Returns true if no reply of this node may depend on its clock having run. */
 bool config_confirms_reads(const struct config *c);
 
+static inline bool config_same_reads(const struct config *a, const struct config *b)
+{
+	return config_confirms_reads(a) == config_confirms_reads(b);
+}
+
 #endif

@@ -10,6 +10,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "mgmt/common/config_reads.h"
 #include "mgmt/common/ctl_proto.h"
 #include "mgmt/common/log.h"
 #include "mgmt/common/version.h"
@@ -159,7 +160,8 @@ static bool is_outdated(const struct host *h)
 	if (access(c->file, R_OK) < 0 && errno == EACCES)
 		return true;
 	return config_load(c->file, &now, &problem) == 0 &&
-	       (!config_same_redis(c, &now) || strcmp(c->hosted_listen, now.hosted_listen) != 0 ||
+	       (!config_same_redis(c, &now) || !config_same_reads(c, &now) ||
+		strcmp(c->hosted_listen, now.hosted_listen) != 0 ||
 		strcmp(c->hosted_addresses, now.hosted_addresses) != 0 ||
 		strcmp(c->hosted_server, now.hosted_server) != 0);
 }

@@ -11,6 +11,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "mgmt/common/config_reads.h"
 #include "mgmt/common/ctl_proto.h"
 #include "mgmt/common/gateway_table.h"
 #include "mgmt/common/lock.h"
@@ -200,7 +201,7 @@ static bool is_outdated(const struct server *s)
 	    (s->listener[LISTENER_UNIX].is_wanted && s->listener[LISTENER_UNIX].fd < 0))
 		return true;
 	return config_load(s->config->file, &now, &problem) == 0 &&
-	       !config_same_redis(s->config, &now);
+	       (!config_same_redis(s->config, &now) || !config_same_reads(s->config, &now));
 }
 
 static void take_signal(struct server *s)
