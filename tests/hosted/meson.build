@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 # Hosted databases in a lab. The unit tests of cairn-host are in unit/hosted/test_host.c.
 if not meson.is_cross_build() and get_option('b_sanitize') == 'none'
-  hosted_programs = programs + [shared_library('skew', 'skew.c')]
+  hosted_programs = programs + [shared_library('skew', 'skew.c'),
+    shared_library('stopped', 'stopped.c')]
   # name: [timeout, the pairs of engine and server with which it runs]
   hosted_tests = {
     'access': [300, ['hermes_redis', 'hermes_valkey']],
@@ -31,6 +32,7 @@ if not meson.is_cross_build() and get_option('b_sanitize') == 'none'
     'reserved': [1200, ['hermes_redis', 'raft_redis']],
     'partial_restore': [300, ['hermes_redis']],
     'restored': [300, ['hermes_redis', 'raft_redis']],
+    'revoked': [300, ['hermes_redis', 'raft_valkey']],
     'rolling': [900, ['hermes_redis', 'raft_redis']],
     'services': [600, ['hermes_valkey', 'raft_redis']],
     'site_loss': [600, ['hermes_redis', 'raft_redis']],
@@ -54,6 +56,14 @@ if not meson.is_cross_build() and get_option('b_sanitize') == 'none'
         env: ['CAIRN_SMOKE_ENGINE=' + words[0], 'CAIRN_HOSTED_SERVER=' + words[1]],
         depends: hosted_programs, is_parallel: false, timeout: how[0])
     endforeach
+  endforeach
+  # A lab uses read leases by default. With confirmed reads, all input waits for the users.
+  foreach name : ['faults', 'holding', 'multiplexed']
+    test('hosted_' + name + '_confirmed', python,
+      args: [files(name + '.py'), meson.project_build_root()], suite: ['smoke', 'hosted'],
+      env: ['CAIRN_SMOKE_ENGINE=hermes', 'CAIRN_HOSTED_SERVER=redis',
+        'CAIRN_HOSTED_READS=confirmed'],
+      depends: hosted_programs, is_parallel: false, timeout: hosted_tests[name][0])
   endforeach
   test('hosted_celery_control', python,
     args: [files('celery_control.py'), meson.project_build_root()],

@@ -102,7 +102,9 @@ class Lab(resp.Lab):
 
     def up(self, *args, servers=None):
         """servers: one per node, like CAIRN_HOSTED_SERVER."""
-        said = super().up("--shards", "2", *([] if "--wal-bytes" in args else SPACE), *args)
+        reads = os.environ.get("CAIRN_HOSTED_READS")
+        said = super().up("--shards", "2", *([] if "--wal-bytes" in args else SPACE),
+                          *(["--reads", reads] if reads else []), *args)
         for node in range(self.description()["nodes"]):
             program = self.program(servers[node] if servers else SERVER)
             self.set_hosted(node, server=program)

@@ -158,7 +158,7 @@ endforeach
 mutant_rigs += executable('test_host_mutants', 'mutant_main.c', '../unit/must.c',
   unit_sources['host'], mutant_sources.process('../../mgmt/hosted/host/changes.c',
     '../../mgmt/hosted/host/dialog.c', '../../mgmt/hosted/host/hold.c', '../../mgmt/hosted/host/users.c',
-    '../../mgmt/hosted/host/writers.c',
+    '../../mgmt/hosted/host/admission.c', '../../mgmt/hosted/host/writers.c',
     preserve_path_from: repo_dir),
   link_args: '-Wl,--wrap=main', c_args: '-DCAIRN_MUTANTS', dependencies: [host_dep, cmocka_dep],
   include_directories: root)

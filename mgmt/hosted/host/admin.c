@@ -139,16 +139,19 @@ static void start_limits(struct host *h)
 		      hosted_events_text(&h->definition, events));
 }
 
-static bool has_new_users(const struct host *h)
+bool admin_has_latest_users(const struct host *h)
 {
 	const struct admin *a = &h->admin;
 
-	if (!h->cluster.has_users)
+	return a->has_users && !a->has_next && a->revision == h->cluster.users_revision;
+}
+
+static bool has_new_users(const struct host *h)
+{
+	if (h->cluster.users_revision == 0)
 		return false;
-	if (a->has_next || !a->has_users)
-		return true;
-	return a->users.needed_password != listeners_need_password(h) ||
-	       !text_equal(buffer_text(&a->installed), buffer_text(&h->cluster.users));
+	return !admin_has_latest_users(h) ||
+	       h->admin.users.needed_password != listeners_need_password(h);
 }
 
 static void end_users(struct admin *a)
@@ -173,6 +176,7 @@ static bool start_users(struct host *h)
 		a->next.bytes = 0;
 		buffer_add(&a->next, buffer_text(&h->cluster.users));
 		a->has_next = true;
+		a->revision = h->cluster.users_revision;
 		a->users.needs_password = listeners_need_password(h);
 	}
 	a->problem.id = PROBLEM_NONE;
@@ -185,6 +189,17 @@ static bool start_users(struct host *h)
 	return a->names.bytes > 0;
 }
 
+/*
+ * A long script makes the server refuse new users, and the clients' SCRIPT KILL waits for those
+ * like any command. The host therefore sends it. The server kills no script that has written.
+ */
+static void kill_script(struct admin *a)
+{
+	buffer_add(&a->link.out, text_of("SCRIPT KILL\r\nFUNCTION KILL\r\n"));
+	buffer_add_field(&a->names, text_of(""));
+	buffer_add_field(&a->names, text_of(""));
+}
+
 static enum admin_job start_job(struct host *h)
 {
 	struct admin *a = &h->admin;
@@ -195,7 +210,7 @@ static enum admin_job start_job(struct host *h)
 			text_of("ACL CAT\r\nACL CAT write\r\nCOMMAND LIST\r\nACL CAT admin\r\n"));
 		return ADMIN_NAMES;
 	}
-	/* While a script is running, only INFO is tried. */
+	/* While a script is running, only new users and INFO are tried, at intervals. */
 	if (!a->was_refused && a->wants_freeze && !a->is_frozen) {
 		buffer_add(&a->link.out, text_of("CLIENT PAUSE 3600000 WRITE\r\n"));
 		return ADMIN_FREEZE;
@@ -209,6 +224,10 @@ static enum admin_job start_job(struct host *h)
 	if (h->now_ns < a->info_ns)
 		return ADMIN_IDLE;
 	a->info_ns = h->now_ns + (a->info.has_loaded ? INFO_NS : STARTING_NS);
+	if (a->was_refused && has_new_users(h) && start_users(h)) {
+		kill_script(a);
+		return ADMIN_USERS;
+	}
 	buffer_add(&a->link.out, text_of("INFO default commandstats\r\n"));
 	return ADMIN_INFO;
 }
@@ -316,6 +335,8 @@ void admin_step(struct host *h)
 			a->waiting_ns = 0;
 		start_next(h);
 	}
+	if (a->job == ADMIN_IDLE && !admin_has_latest_users(h)) /* input may be waiting */
+		start_next(h);
 	link_flush(&a->link);
 	if (a->link.is_broken)
 		host_lose_server(h, PROBLEM_HOSTED_SERVER_FAILED, "the server closed a connection");

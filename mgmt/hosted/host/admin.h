@@ -62,6 +62,7 @@ struct admin {
 	struct buffer reply;	       /* ADMIN_NAMES: the list of commands */
 	struct buffer installed, next; /* values of USERS_KEY */
 	bool has_users, has_next;      /* those values are valid */
+	uint64_t revision;	       /* cluster.users_revision of the later of those values */
 	bool has_password;	       /* users_have_password(installed) */
 	struct buffer names; /* ADMIN_USERS: a field per command, empty if it cannot fail */
 	size_t names_at;
@@ -83,6 +84,9 @@ bool admin_send(struct host *h, const char *command);
 
 /* Return true if the server has loaded its snapshot and has its limits and users. */
 bool admin_is_ready(const struct admin *a);
+
+/* Return true if the server has the users that the host has last read. */
+bool admin_has_latest_users(const struct host *h);
 
 /* Return for how long a command or script has kept the server from serving the host. */
 uint64_t admin_busy_ns(const struct host *h);

@@ -33,8 +33,12 @@ struct host_cluster {
 	uint64_t counted_ns; /* when the number of replicas was last known exactly */
 	struct cluster_request catalog_request, users_request;
 	uint8_t *catalog_value, *users_value;
-	struct buffer users; /* the stored value */
-	bool has_users;
+	struct buffer users;		    /* the stored value */
+	struct cairn_version users_version; /* of that value */
+	uint64_t users_revision;	    /* counts its changes; 0 before the first read */
+	uint64_t users_ns;		    /* when the users were last read */
+	bool are_users_outdated; /* a read has found another version, but not its value */
+	bool has_users_failed;	 /* the latest read has not succeeded */
 };
 
 /* Returns 0, or -EINVAL with *p set. */
@@ -42,6 +46,9 @@ int cluster_start(struct host *h, struct problem *p);
 
 /* Follow the node's endpoints, and read the catalog and the users when they are due. */
 void cluster_tick(struct host *h);
+
+/* Read the users if input waits for that (admission.h), or if they are due. */
+void cluster_read_users(struct host *h);
 
 /* Make the log use a lease if the cluster permits that. cluster_tick() does this too. */
 void cluster_allow_lease(struct host *h);

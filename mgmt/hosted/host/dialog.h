@@ -66,6 +66,12 @@ static inline bool dialog_is_complete(const struct dialog *d)
 	return !d->is_opaque && d->replies >= d->commands && framer_is_between(&d->reply);
 }
 
+/* Return true if that many bytes of further input cannot complete a command. */
+static inline bool dialog_is_within_argument(const struct dialog *d, size_t bytes)
+{
+	return !d->is_opaque && d->command.bulk_left > bytes;
+}
+
 /* Return the number of unanswered commands if another connection can execute them all, or 0. */
 uint64_t dialog_shareable(const struct dialog *d);
 

@@ -55,8 +55,8 @@ bool hold_start_round(struct hold *h);
 bool hold_busy(struct hold *h, uint64_t received);
 
 /*
- * Record the barrier's answer, and a ticket that cairn_log_confirm() returned after the round had
- * started, or 0 if the lease was valid then.
+ * Record the barrier's answer, and a ticket that cairn_log_confirm() returned after the input for
+ * the round's output had arrived, or 0 if the lease was valid when the round started.
  */
 void hold_answered(struct hold *h, uint64_t position, uint64_t ticket, bool is_busy);
 

@@ -47,8 +47,10 @@ enum hosted_role host_role(const struct host *h)
 
 bool host_is_cut_off(const struct host *h)
 {
-	return (h->primary.is_attached ? cairn_log_status(h->log)->contact_ns
-				       : h->now_ns - h->cluster.contact_ns) >= CUT_OFF_NS;
+	if (!h->primary.is_attached)
+		return h->now_ns - h->cluster.contact_ns >= CUT_OFF_NS;
+	return cairn_log_status(h->log)->contact_ns >= CUT_OFF_NS ||
+	       h->now_ns - h->cluster.users_ns >= CUT_OFF_NS;
 }
 
 /* ---- exiting ---- */

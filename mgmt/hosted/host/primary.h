@@ -19,7 +19,8 @@ struct primary {
 	bool is_attached; /* it has done so */
 	struct changes changes;
 	struct hold hold;
-	uint64_t ticket; /* of the round whose barrier is unanswered, or 0 under the lease */
+	uint64_t ticket;       /* of the round whose barrier is unanswered, or 0 under the lease */
+	uint64_t input_ticket; /* where the clock may stop: requested after the latest input */
 	struct compare compare;
 	bool is_dirty;	       /* the log has something to send */
 	bool is_busy;	       /* a long script made the server refuse the latest barrier */

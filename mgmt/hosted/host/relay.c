@@ -6,6 +6,7 @@
 #include <sys/ioctl.h>
 #include <sys/socket.h>
 
+#include "mgmt/os/clock.h"
 #include "replication/core/time_units.h"
 
 #define OUTPUT_BYTES (1u << 20) /* buffered per connection */
@@ -35,12 +36,14 @@ struct client {
 	struct buffer input, output;
 	size_t input_at, output_at;
 	size_t input_kept; /* bytes at the end of `input` that are not forwarded yet */
+	size_t unadmitted; /* bytes at the end of `input` that are not scanned yet */
+	uint64_t users_read, arrived_ns; /* for those: see admission_request(), and their arrival */
 	struct hold_queue queue;
 	uint64_t sent;	    /* the position of output_at in `queue` */
 	uint64_t answered;  /* the position in `queue` at which the dialog was last complete */
 	uint64_t output_ns; /* when the server last sent something */
 	uint64_t close_ns;  /* 0 until all output has been sent */
-	uint64_t unread_ns; /* since when a pause has left commands unread, or 0 */
+	uint64_t unread_ns; /* since when commands have been delayed, or 0 */
 	uint64_t early_end; /* the position in `queue` after the last early output */
 	uint64_t delivery_ns, admitted; /* the relay's values when `delivering` was linked */
 	bool input_ended, ignores_input, told_server, output_ended, is_dead;
@@ -219,9 +222,14 @@ static bool is_delivering(const struct client *c)
 	       (c->early_end == c->queue.end && !framer_is_between(&c->dialog.reply));
 }
 
+static bool has_admitted_input(const struct client *c)
+{
+	return unforwarded(c) > 0 && c->unadmitted == 0;
+}
+
 static bool can_write_server(const struct client *c)
 {
-	return c->inner.socket.writable && unforwarded(c) > 0 && !c->read.link;
+	return c->inner.socket.writable && has_admitted_input(c) && !c->read.link;
 }
 
 static bool can_read_server(const struct relay *r, const struct client *c)
@@ -253,7 +261,7 @@ static void discard_input(struct client *c)
 {
 	mux_abandon(&c->relay->mux, &c->read);
 	buffer_free(&c->input);
-	c->input_at = c->input_kept = 0;
+	c->input_at = c->input_kept = c->unadmitted = 0;
 	c->ignores_input = true;
 }
 
@@ -277,10 +285,12 @@ static bool is_idle(const struct client *c)
 	       framer_is_between(&c->dialog.command);
 }
 
-static void take_commands(struct relay *r, struct client *c, const uint8_t *data, ssize_t result)
+static void take_commands(struct relay *r, struct client *c, const struct transfer *t,
+			  uint64_t boot_ns)
 {
-	uint64_t arrived_ns = c->unread_ns != 0 ? c->unread_ns : r->now_ns;
+	ssize_t result = t->result;
 
+	c->arrived_ns = c->unread_ns != 0 ? c->unread_ns : r->now_ns;
 	c->unread_ns = 0;
 	if (result <= 0) {
 		c->input_ended |= !socket_is_transient(result);
@@ -288,12 +298,28 @@ static void take_commands(struct relay *r, struct client *c, const uint8_t *data
 	}
 	if (c->output_ended || c->ignores_input)
 		return;
-	size_t from = c->input.bytes;
+	c->unadmitted = (size_t)result;
+	c->users_read = dialog_is_within_argument(&c->dialog, c->unadmitted)
+				? 0
+				: admission_request(&r->admission, boot_ns);
+	r->bytes_in += c->unadmitted;
+	gauge_take_input(&c->dialog.gauge, c->unadmitted, c->arrived_ns);
+	buffer_add(&c->input, (struct text) { t->data, c->unadmitted });
+}
+
+static void admit(struct relay *r, struct client *c)
+{
+	if (c->unadmitted == 0 || !admission_allows(&r->admission, c->users_read))
+		return;
+	if (c->output_ended) {
+		discard_input(c);
+		return;
+	}
+	size_t from = c->input.bytes - c->unadmitted;
 	bool may_share = is_idle(c) && r->memory.bytes <= MEMORY_BYTES;
 
-	r->bytes_in += (size_t)result;
-	gauge_take_input(&c->dialog.gauge, (size_t)result, arrived_ns);
-	buffer_add(&c->input, (struct text) { data, (size_t)result });
+	c->unadmitted = 0;
+	c->unread_ns = 0;
 	c->input_kept = dialog_input(&c->dialog, &c->input, from);
 	uint64_t reads = may_share ? dialog_shareable(&c->dialog) : 0;
 
@@ -312,9 +338,13 @@ static void read_clients(struct relay *r, struct client *const *group, uint32_t 
 				   limit(r, STREAM_READ_BYTES));
 	}
 	stream_transfer(&b, TRANSFER_RECEIVE);
+	/* r->now_ns may precede the input by any time for which this process has not run. */
+	uint64_t boot_ns = b.count > 0 ? clock_read_ns(CLOCK_BOOTTIME) : 0;
+
 	for (uint32_t i = 0; i < b.count; i++)
-		take_commands(r, CLIENT_OF(b.stream[i], outer), b.transfer[i].data,
-			      b.transfer[i].result);
+		take_commands(r, CLIENT_OF(b.stream[i], outer), &b.transfer[i], boot_ns);
+	for (uint32_t i = 0; i < count; i++)
+		admit(r, group[i]);
 }
 
 /* A server that is busy may have a full listen queue. The attempt is then repeated. */
@@ -336,7 +366,7 @@ static void write_server(struct relay *r, struct client *const *group, uint32_t 
 	for (uint32_t i = 0; i < count; i++) {
 		struct client *c = group[i];
 
-		if (c->inner.socket.fd < 0 && unforwarded(c) > 0)
+		if (c->inner.socket.fd < 0 && has_admitted_input(c))
 			connect_server(r, c);
 		if (can_write_server(c))
 			stream_add(&b, &c->inner, c->input.data + c->input_at, unforwarded(c));
@@ -417,6 +447,17 @@ static void write_clients(struct relay *r, struct client *const *group, uint32_t
 		sent(r, CLIENT_OF(b.stream[i], outer), b.transfer[i].result);
 }
 
+/* Remember that a client is still connected while its commands wait (see discard_abandoned). */
+static void note_delay(const struct relay *r, struct client *c)
+{
+	if (c->outer.socket.hung_up || c->unread_ns != 0)
+		return;
+	if (r->mode == RELAY_PAUSED && has_commands(c))
+		c->unread_ns = r->now_ns;
+	else if (c->unadmitted > 0 && r->now_ns - c->arrived_ns >= GIVE_UP_NS)
+		c->unread_ns = c->arrived_ns;
+}
+
 static void schedule(struct relay *r, struct client *c)
 {
 	gauge_release(&c->dialog.gauge, c->queue.ready, r->now_ns);
@@ -426,9 +467,7 @@ static void schedule(struct relay *r, struct client *c)
 			c->dialog.session.in_transaction && !c->dialog.session.is_private;
 	if (!is_delivering(c))
 		list_remove(&c->delivering);
-	if (r->mode == RELAY_PAUSED && has_commands(c) && !c->outer.socket.hung_up &&
-	    c->unread_ns == 0)
-		c->unread_ns = r->now_ns;
+	note_delay(r, c);
 	if (c->input_ended && !c->told_server && c->inner.socket.fd >= 0 && unforwarded(c) == 0) {
 		shutdown(c->inner.socket.fd, SHUT_WR);
 		c->told_server = true;
@@ -442,8 +481,8 @@ static void schedule(struct relay *r, struct client *c)
 	else if (can_read_client(r, c) || can_write_server(c) || can_read_server(r, c) ||
 		 can_write_client(c))
 		list_add(&r->ready, &c->ready);
-	else if (has_commands(c) || c->close_ns != 0 || r->mode == RELAY_CLOSING ||
-		 (c->inner.socket.fd < 0 && unforwarded(c) > 0))
+	else if (has_commands(c) || c->unadmitted > 0 || c->close_ns != 0 ||
+		 r->mode == RELAY_CLOSING || (c->inner.socket.fd < 0 && unforwarded(c) > 0))
 		list_add(&r->parked, &c->ready);
 }
 

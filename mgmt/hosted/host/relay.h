@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * relay.h: the owner's client connections. Each has its own connection to the server, which
- * only the reads of mux.h bypass. Input is forwarded immediately, and output when hold.h releases
- * it.
+ * only the reads of mux.h bypass. Input is forwarded when admission.h allows it, and output when
+ * hold.h releases it.
  *
  * The relay stops reading from a peer whose data cannot be delivered. The replies for a slow client
  * therefore accumulate in the server, which disconnects the client at its own limit.
@@ -11,6 +11,7 @@
 #define CAIRN_MGMT_HOSTED_HOST_RELAY_H
 
 #include "mgmt/common/deletion_event.h"
+#include "mgmt/hosted/host/admission.h"
 #include "mgmt/hosted/host/child.h"
 #include "mgmt/hosted/host/dialog.h"
 #include "mgmt/hosted/host/hold.h"
@@ -27,6 +28,7 @@ enum relay_mode {
 struct relay {
 	const struct child *child;
 	struct hold *hold;
+	struct admission admission; /* the caller performs its reads */
 	struct dialog_shared dialogs;
 	struct activity activity; /* the caller sets its slot */
 	struct mux mux;
@@ -61,7 +63,7 @@ uint64_t relay_append_limit(struct relay *r);
 /* Call this after hold_advance() has released a round. */
 void relay_release(struct relay *r);
 
-/* Handle timeouts and retries. Call it regularly. */
+/* Handle timeouts and retries. Call it regularly, and after admission_install(). */
 void relay_tick(struct relay *r);
 
 /* RELAY_CLOSING is final. Use it only when the server's state is committed and cannot change. */

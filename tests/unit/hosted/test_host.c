@@ -8,6 +8,7 @@
 
 #include <cmocka.h>
 
+#include "mgmt/hosted/host/admission.h"
 #include "mgmt/hosted/host/changes.h"
 #include "mgmt/hosted/host/compare_script.h"
 #include "mgmt/hosted/host/dialog.h"
@@ -16,6 +17,7 @@
 #include "mgmt/hosted/host/writers.h"
 #include "mgmt/hosted/owner.h"
 #include "mgmt/redis/gateway/acl/user_line.h"
+#include "replication/core/time_units.h"
 
 #define POPPED "*2\r\n$1\r\nq\r\n$3\r\njob\r\n"
 
@@ -409,6 +411,44 @@ static void output_waits_for_a_later_barrier_the_commit_and_the_ticket(void **st
 	assert_int_equal(ready_after(&h, &q, 100, 3), 5);
 	assert_int_equal(ready_after(&h, &q, 100, 4), 12);
 	assert_false(hold_start_round(&h));
+}
+
+static void input_waits_for_users_from_a_later_read(void **state)
+{
+	struct admission a = { .clock_may_stop = true };
+
+	(void)state;
+	admission_start_read(&a, 1);
+	uint64_t read = admission_request(&a, 1);
+
+	admission_end_read(&a);
+	assert_true(admission_install(&a));
+	assert_false(admission_allows(&a, read));
+	assert_int_equal(admission_request(&a, 1), read);
+	admission_start_read(&a, 1); /* it fails */
+	assert_false(admission_install(&a));
+	assert_true(admission_wants_read(&a));
+	admission_start_read(&a, 1);
+	admission_end_read(&a);
+	assert_false(admission_wants_read(&a));
+	assert_false(admission_allows(&a, read));
+	assert_true(admission_install(&a));
+	assert_true(admission_allows(&a, read));
+}
+
+static void the_lease_of_the_users_starts_with_their_read(void **state)
+{
+	struct admission a = { 0 };
+
+	(void)state;
+	assert_int_equal(admission_request(&a, 1), 1);
+	admission_start_read(&a, 1000 * NSEC_PER_MSEC);
+	admission_end_read(&a);
+	admission_install(&a);
+	admission_start_read(&a, 1100 * NSEC_PER_MSEC);
+	admission_end_read(&a);
+	assert_int_equal(admission_request(&a, 1199 * NSEC_PER_MSEC), 0);
+	assert_int_equal(admission_request(&a, 1200 * NSEC_PER_MSEC), 3);
 }
 
 static void early_output_does_not_pass_held_output(void **state)
@@ -819,6 +859,8 @@ int main(void)
 		cmocka_unit_test(a_password_gets_its_user_however_it_is_split),
 		cmocka_unit_test(an_invalid_length_reaches_the_server),
 		cmocka_unit_test(output_waits_for_a_later_barrier_the_commit_and_the_ticket),
+		cmocka_unit_test(input_waits_for_users_from_a_later_read),
+		cmocka_unit_test(the_lease_of_the_users_starts_with_their_read),
 		cmocka_unit_test(early_output_does_not_pass_held_output),
 		cmocka_unit_test(merged_rounds_are_late_but_never_early),
 		cmocka_unit_test(a_busy_server_releases_only_replies_after_a_quiet_stream),
