@@ -146,7 +146,7 @@ smoke_tests = {
     'remote': {'timeout': 120, 'engines': ['hermes']},
     'remote_short': {'timeout': 120, 'engines': ['hermes'], 'script': 'remote',
       'args': ['alike', 'words', 'files', 'untouched', 'terminals', 'hosts'], 'short': ['hermes']},
-    'settings': {'timeout': 180},
+    'settings': {'timeout': 420},
     'settings_interrupted': {'timeout': 600, 'script': 'settings', 'args': 'interruptions',
       'engines': ['hermes']},
     'status_page': {'timeout': 600},

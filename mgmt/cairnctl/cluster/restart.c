@@ -93,6 +93,22 @@ bool restart_all_healthy(const struct restart *r, char text[RESTART_TEXT_BYTES])
 	return best && members_settled(best);
 }
 
+bool restart_healthy_suffice(const struct restart *r)
+{
+	const struct node_status *best = node_status_or_empty(r->answers->best);
+	char text[RESTART_TEXT_BYTES];
+	uint64_t voters = 0, members = 0;
+
+	MEMBER_STATUS_FOREACH (member, best) {
+		if (!is_healthy(r, member, text))
+			continue;
+		voters += member->is_voter;
+		members += member->is_data_member;
+	}
+	return voters > best->cluster.voters / 2 && members >= best->cluster.copies_min &&
+	       members_settled(best);
+}
+
 /* Whether the cluster keeps serving while each of these nodes is down in turn. */
 static bool can_spare(const struct restart *r, uint32_t nodes)
 {
@@ -162,7 +178,6 @@ int restart_check(const struct ctl_call *call, struct restart *r)
 {
 	char text[RESTART_TEXT_BYTES];
 
-	restart_refresh(r);
 	if (!restart_all_healthy(r, text))
 		return output_fail(CTL_EXIT_CONFLICT, ERROR_RESTART_REFUSED,
 				   "run cairnctl status to see the cause",
@@ -269,10 +284,19 @@ static int await_healthy(struct restart *r, uint64_t node, const struct node_sta
 		if (rc == CTL_EXIT_CONFLICT)
 			return fail(name, "another rolling restart has taken over the lock");
 		restart_refresh(r);
-		const struct node_status *own = restart_own_status(r, node);
-
 		if (kv_signal_caught())
 			return fail(name, "interrupted by a signal");
+		uint32_t remaining = r->nodes;
+		int repair_rc = r->repair && !rc ? r->repair(r) : CTL_EXIT_OK;
+
+		if (repair_rc)
+			return repair_rc;
+		if (r->nodes != remaining) {
+			waiter = waiter_start(r->wait_ms, WAITER_BACKOFF);
+			continue;
+		}
+		const struct node_status *own = restart_own_status(r, node);
+
 		if (!rc && restart_all_healthy(r, text) &&
 		    (r->force || standbys_are_warm(r, text)) &&
 		    (!before || is_back(before, own, text)) &&
@@ -298,7 +322,7 @@ static int restart_one(struct restart *r, uint64_t node)
 
 	if (!rc)
 		rc = await_healthy(r, node, NULL);
-	if (rc)
+	if (rc || !(r->nodes >> node & 1))
 		return rc;
 	uint64_t began_ms = clock_now_ms();
 
@@ -389,8 +413,10 @@ int restart_cluster(const struct ctl_call *call)
 	}
 	if (!rc)
 		rc = restart_take_lock(&r);
-	if (!rc)
+	if (!rc) {
+		restart_refresh(&r);
 		rc = restart_check(call, &r);
+	}
 	if (!rc)
 		rc = restart_all(&r);
 	restart_close(&r);

@@ -19,6 +19,11 @@ struct restart {
 	uint32_t nodes;	     /* bitmap of the nodes to restart; initially all */
 	/* Runs before each node's health check unless it is NULL. Returns an exit code. */
 	int (*prepare)(struct restart *r, uint64_t node);
+	/*
+	 * Runs after each refresh while a restart waits for the nodes' health, unless it is NULL.
+	 * It may restart nodes out of turn, and removes those from `nodes`. Returns an exit code.
+	 */
+	int (*repair)(struct restart *r);
 	/* Replaces the plain restart request unless it is NULL. Returns an exit code. */
 	int (*act)(struct restart *r, uint64_t node);
 };
@@ -40,10 +45,16 @@ const struct node_status *restart_own_status(const struct restart *r, uint64_t n
 /* Returns whether every node is in service. If not, `text` gives the reason. */
 bool restart_all_healthy(const struct restart *r, char text[RESTART_TEXT_BYTES]);
 
+/* Returns whether the healthy nodes alone keep the quorum and can accept writes. */
+bool restart_healthy_suffice(const struct restart *r);
+
 /* Validates the configuration file of every node that is not drained, and locks those nodes. */
 int restart_take_lock(struct restart *r);
 
-/* Checks that the cluster is healthy and can spare a node, or has --force confirmed. */
+/*
+ * Checks that the cluster was healthy at the last refresh and can spare a node, or has --force
+ * confirmed.
+ */
 int restart_check(const struct ctl_call *call, struct restart *r);
 
 /* Restarts r->nodes one at a time, skipping drained nodes. The caller must hold the lock. */

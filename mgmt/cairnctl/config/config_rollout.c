@@ -27,8 +27,9 @@
 struct target {
 	const struct node_status *status; /* at the start; NULL if the node is not a target */
 	const char *name, *socket;
-	json_t *plan; /* the node's response to the validation */
-	bool pending; /* it has changes that this command has not started yet */
+	json_t *plan;	       /* the node's response to the validation */
+	bool pending;	       /* it has changes that this command has not started yet */
+	uint64_t unhealthy_ms; /* since when it has been seen unhealthy, or 0 */
 };
 
 struct rollout {
@@ -610,7 +611,7 @@ static int change_together(struct rollout *o, uint32_t nodes)
 		if (nodes >> n & 1)
 			rc = finish(o, &o->node[n]);
 	for (uint32_t n = 0; !rc && n < NODES_MAX; n++)
-		if ((nodes >> n & 1) && is_down(&o->node[n]))
+		if (nodes >> n & 1)
 			rc = await_start(o, &o->node[n]);
 	return rc;
 }
@@ -625,40 +626,105 @@ static uint32_t to_restart(const struct rollout *o)
 	return nodes;
 }
 
-/* Waits for at most `ms`. The caller checks the outcome. */
+static bool is_unhealthy(const struct node_status *status)
+{
+	bool should_serve = !node_status_is(status, CTL_NODE_DRAINED) &&
+			    !node_status_is(status, CTL_NODE_LEARNER);
+
+	return status->node.exists && should_serve && !status->is_healthy;
+}
+
+/*
+ * A node may be unhealthy only because it lacks the new settings, so waiting for it would be
+ * futile. Returns the nodes that need a restart and have failed, or have not served for `grace_ms`.
+ * A running node may still vote, so it is included only if the cluster does not depend on it.
+ */
+static uint32_t find_stuck(struct rollout *o, uint64_t grace_ms)
+{
+	const struct restart *r = &o->restart;
+	uint32_t unhealthy = 0, failed = 0, overdue = 0;
+	uint64_t now_ms = clock_now_ms();
+
+	STATUS_SET_FOREACH (status, r->answers) {
+		uint64_t n = status->node.id % NODES_MAX;
+
+		if (!needs_restart(&o->node[n]) || strcmp(status->socket, o->node[n].socket) != 0)
+			continue;
+		unhealthy |= (uint32_t)is_unhealthy(status) << n;
+		failed |= (uint32_t)node_status_is(status, CTL_STATE_FAILED) << n;
+	}
+	for (uint32_t n = 0; n < NODES_MAX; n++) {
+		struct target *t = &o->node[n];
+
+		if (!(unhealthy >> n & 1))
+			t->unhealthy_ms = 0;
+		else if (t->unhealthy_ms == 0)
+			t->unhealthy_ms = now_ms;
+		if (t->unhealthy_ms != 0 && now_ms - t->unhealthy_ms >= grace_ms)
+			overdue |= 1u << n;
+	}
+	bool may_restart = r->force || args_option(o->call, "node") || restart_healthy_suffice(r);
+
+	/* They may need each other to return, so the first that is overdue takes the rest along. */
+	return overdue && may_restart ? unhealthy | failed : failed;
+}
+
+static int change_stuck(struct rollout *o, uint32_t nodes)
+{
+	struct restart *r = &o->restart;
+	bool has_running = false;
+	int rc = CTL_EXIT_OK;
+
+	STATUS_SET_FOREACH (status, r->answers)
+		has_running |= status->node.exists && (nodes >> status->node.id % NODES_MAX & 1) &&
+			       !node_status_is(status, CTL_STATE_FAILED);
+	if (has_running && !args_option(o->call, "node") && !restart_healthy_suffice(r))
+		rc = change_confirm(o->call, r->plan,
+				    "--force: all unhealthy nodes will restart together");
+	r->nodes &= ~nodes;
+	return rc ? rc : change_together(o, nodes);
+}
+
+static int repair_during_restarts(struct restart *r)
+{
+	struct rollout *o = (struct rollout *)r;
+
+	return change_stuck(o, find_stuck(o, GRACE_MS));
+}
+
+/*
+ * Waits for at most `ms`, and again after changing the nodes that are stuck. The caller checks the
+ * outcome.
+ */
 static int await_health(struct rollout *o, uint64_t ms)
 {
 	char text[RESTART_TEXT_BYTES];
 	struct waiter waiter = waiter_start(ms, WAITER_BACKOFF);
 	int rc = CTL_EXIT_OK;
 
-	for (restart_refresh(&o->restart);
-	     !rc && !restart_all_healthy(&o->restart, text) && waiter_pause(&waiter);
-	     restart_refresh(&o->restart))
-		rc = renew_lock(o);
-	return rc;
-}
+	for (bool has_time = true; !rc && to_restart(o);) {
+		restart_refresh(&o->restart);
+		if (restart_all_healthy(&o->restart, text))
+			break;
+		uint32_t stuck = find_stuck(o, has_time ? GRACE_MS : 0);
 
-/* Returns the nodes that need a restart and are running, but do not serve. */
-static uint32_t find_unhealthy(const struct rollout *o)
-{
-	uint32_t nodes = 0;
-
-	STATUS_SET_FOREACH (status, o->restart.answers) {
-		bool should_serve = !node_status_is(status, CTL_NODE_DRAINED) &&
-				    !node_status_is(status, CTL_NODE_LEARNER);
-
-		if (status->node.exists && should_serve && !status->is_healthy)
-			nodes |= 1u << status->node.id % NODES_MAX;
+		if (!stuck && !has_time)
+			break;
+		if (stuck) {
+			rc = change_stuck(o, stuck);
+			waiter = waiter_start(max_u64(ms, GRACE_MS), WAITER_BACKOFF);
+		}
+		has_time = waiter_pause(&waiter);
+		rc = rc ? rc : renew_lock(o);
 	}
-	return nodes & to_restart(o);
+	return rc;
 }
 
 /* Changes the nodes that are out of service, then checks that the others can restart safely. */
 static int prepare_restarts(struct rollout *o)
 {
 	struct restart *r = &o->restart;
-	uint32_t down = 0, unhealthy = 0;
+	uint32_t down = 0;
 	bool starting = false;
 
 	for (uint32_t n = 0; n < NODES_MAX; n++) {
@@ -673,17 +739,8 @@ static int prepare_restarts(struct rollout *o)
 	}
 	int rc = change_together(o, down);
 
-	if (!rc && to_restart(o))
-		rc = await_health(o, starting ? r->wait_ms : GRACE_MS);
-	if (!rc && (r->force || args_option(o->call, "node")))
-		unhealthy = find_unhealthy(o);
-	if (unhealthy && !args_option(o->call, "node"))
-		rc = change_confirm(o->call, r->plan,
-				    "--force: all unhealthy nodes will restart together");
 	if (!rc)
-		rc = change_together(o, unhealthy);
-	if (!rc && unhealthy && to_restart(o))
-		rc = await_health(o, GRACE_MS);
+		rc = await_health(o, starting ? r->wait_ms : GRACE_MS);
 	r->nodes = 0;
 	for (uint32_t n = 0; n < NODES_MAX; n++)
 		if (needs_restart(&o->node[n]) && members_is_wanted(members_at(r->plan, n)))
@@ -696,6 +753,7 @@ static int change_all(struct rollout *o)
 	int rc = prepare_restarts(o);
 
 	o->restart.act = restart_with_settings;
+	o->restart.repair = repair_during_restarts;
 	if (!rc)
 		rc = restart_all(&o->restart);
 	for (uint32_t n = 0; !rc && n < NODES_MAX; n++) {

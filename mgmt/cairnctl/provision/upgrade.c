@@ -344,8 +344,10 @@ static int roll(struct upgrade *u)
 	}
 	if (!rc)
 		rc = restart_take_lock(r);
-	if (!rc)
+	if (!rc) {
+		restart_refresh(r);
 		rc = restart_check(u->call, r);
+	}
 	if (!rc)
 		rc = restart_all(r);
 	/* Drained nodes remain. They still vote, so they also restart one at a time. */

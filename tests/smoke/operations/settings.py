@@ -206,6 +206,45 @@ def rollback(lab):
     expect("vlan = 5" in read(file_of(lab, 2) + ".rejected"), "the edit was lost")
 
 
+def isolate(lab, node):
+    """Restarts the node's dataplane with a setting that keeps it from reaching its peers."""
+    path = file_of(lab, node)
+    text = re.sub(r"(?m)^vlan = .*\n", "", read(path))
+    write(path, text.replace("[net]\n", f"[net]\nvlan = {5 + node}\n"))
+    before = dataplanes(lab)[node]
+    os.kill(lab.pid("cairnd", node), signal.SIGHUP)
+    os.kill(before, signal.SIGKILL)
+    until(lambda: dataplanes(lab)[node] not in (None, 0, before), 60, "the dataplane restarts")
+
+
+def unhealthy(lab):
+    """A node that is unhealthy for lack of the new settings changes out of turn."""
+    isolate(lab, 2)
+    err = lab.ctl("config", "set", "net.vlan=0", "storage.scrub_hours=6", code=0, timeout=300).err
+    expect(err.index("node2: not in service") < err.index(": restarting"), err)
+
+    child = lab.spawn("config", "set", "net.vlan=0", "storage.scrub_hours=7", "--wait", "60s")
+    first, = until(lambda: [n for n in NODES if os.path.exists(file_of(lab, n) + ".trial")], 60,
+                   "a trial begins")
+    child.send_signal(signal.SIGSTOP)
+    waiting = [n for n in NODES if n != first and "scrub_hours = 7" not in read(file_of(lab, n))]
+    if waiting:
+        isolate(lab, waiting[-1])
+    child.send_signal(signal.SIGCONT)
+    expect(child.wait(300) == 0, "a node that became unhealthy has stopped the rollout")
+    expect(values(lab, "storage.scrub_hours") == [7] * 3, "not in effect")
+    lab.serving()
+
+    # Without a healthy majority, a restart could take away a vote that the cluster needs.
+    isolate(lab, 1)
+    isolate(lab, 2)
+    pids = dataplanes(lab)
+    lab.error("CAIRN-0619", 5, "config", "set", "net.vlan=0")
+    expect(dataplanes(lab) == pids, "a node restarted without --force")
+    lab.ctl("config", "set", "net.vlan=0", "--force", "--yes", code=0, timeout=300)
+    lab.serving()
+
+
 def repair(lab):
     """Settings can be changed while no node is able to start."""
     lab.ctl("kv", "import", "-", data="".join(f"k{i}\tv\n" for i in range(4000)), code=0)
@@ -219,9 +258,6 @@ def repair(lab):
     states = {"FAILED", "WAITING"} if ENGINE == "raft" else {"FAILED"}
     force = ["--force", "--yes"] if ENGINE == "raft" else []
     until(lambda: {n["state"] for n in lab.nodes()} <= states, 60, "no node serves")
-    # It may even serve for a while. If its store fills before its turn, the rollout stops.
-    if ENGINE == "raft":
-        lab.ctl("config", "set", "memory.keys_max=20000", *HOSTS, *force, "--wait", "30s")
     lab.ctl("config", "set", "memory.keys_max=20000", *HOSTS, *force, code=0)
     lab.serving()
     expect(lab.ctl("kv", "get", "k3999", code=0).out == "v\n", "data was lost")
@@ -351,8 +387,8 @@ def interruptions(lab):
 def test(build, names):
     with Lab(build) as lab:
         prepare(lab)
-        for case in refusals, local_users, reloads, restarts, unavailable, rollback, repair, \
-                interruptions:
+        for case in refusals, local_users, reloads, restarts, unavailable, rollback, unhealthy, \
+                repair, interruptions:
             if case.__name__ in names or (not names and case is not interruptions):
                 note(case.__name__)
                 case(lab)
