@@ -168,7 +168,7 @@ static APART enum step_next examine(struct replica *r, const struct event *ev, s
 		return view_dismissing(r) ? STEP_TICK : STEP_DONE;
 	}
 	if (ev->message->type == WIRE_CLOCKS) {
-		deadlines_on_clocks(r, ev);
+		deadlines_on_clocks(r, ev, r->view.epoch);
 		return STEP_DONE;
 	}
 	if ((hermes_of(r)->closed && join_guards(r, ev, a)) || !view_accepts(r, ev))

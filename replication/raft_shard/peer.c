@@ -108,7 +108,7 @@ void shard_peer_send_hellos(struct replica *r, struct actions *a)
 
 	if (to == 0)
 		return;
-	deadlines_send_clocks(r, to, a);
+	deadlines_send_clocks(r, to, raft_term(rs->raft), a);
 	store_u64(value, fingerprint_of(&r->config));
 	sharing_fill_hello(r, value);
 	value[WIRE_HELLO_HEARD] |= shard_connectivity_heard(r);
@@ -140,7 +140,7 @@ void shard_peer_on(struct replica *r, const struct event *ev, struct actions *a)
 		return;
 	}
 	if (ev->message->type == WIRE_CLOCKS)
-		deadlines_on_clocks(r, ev);
+		deadlines_on_clocks(r, ev, raft_term(raft_shard_of(r)->raft));
 	else if (ev->message->type == WIRE_FETCH)
 		snapshot_send_on_fetch(r, ev, a);
 	else if (ev->message->type == WIRE_COPY)

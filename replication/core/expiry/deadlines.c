@@ -10,9 +10,11 @@
 #define REPORT_NS	(3 * NSEC_PER_MSEC) /* a held clock is reported this soon after a new TTL */
 
 /* For struct wire_clocks. */
-#define CLOCKS_MAY_STOP 1u
-#define CLOCKS_PENDING	2u /* the sender has yet to count the outage before its start */
-#define CLOCKS_DATED	4u /* the sender has committed nothing since the date in `id` */
+#define CLOCKS_MAY_STOP	   1u
+#define CLOCKS_PENDING	   2u /* the sender has yet to count the outage before its start */
+#define CLOCKS_DATED	   4u /* the sender has committed nothing since the date in `id` */
+#define CLOCKS_EPOCH_SHIFT 3u /* the other bits hold the sender's epoch or term */
+#define CLOCKS_EPOCH_MAX   (UINT32_MAX >> CLOCKS_EPOCH_SHIFT)
 
 /* In HELLO intervals. */
 #define LAG_HELLOS     (CALM_HELLOS + 1) /* above the normal lag of a held clock */
@@ -52,11 +54,13 @@ uint64_t deadlines_wall_ms(const struct replica *r, uint64_t now_ns)
 
 /*
  * Any other node starts a new clock before it commits a TTL again: with Hermes it needs a new
- * incarnation, and with Raft an election.
+ * incarnation, and with Raft an election. A view from before this node's restart may be older than
+ * the clocks in its log, so it releases none of them (D-CURRENT).
  */
 void deadlines_update_writers(struct replica *r, uint64_t now_ns)
 {
-	bool follows_view = r->config.engine == 0 && r->view.epoch != 0;
+	bool follows_view = r->config.engine == 0 &&
+			    r->view.incarnation[r->config.node] == r->config.incarnation;
 
 	clocks_set_writers(&r->clocks, follows_view ? r->view.members : (uint8_t)~r->deposed,
 			   now_ns);
@@ -297,13 +301,14 @@ static struct wire_message make_report(struct replica *r)
 	return m;
 }
 
-void deadlines_send_clocks(struct replica *r, uint8_t to, struct actions *a)
+void deadlines_send_clocks(struct replica *r, uint8_t to, uint32_t epoch, struct actions *a)
 {
 	to &= replica_introduced(r);
 	if (to == 0 || !r->limits.has_wall)
 		return;
 	struct wire_message m = make_report(r);
 
+	m.clocks.flags |= min_u32(epoch, CLOCKS_EPOCH_MAX) << CLOCKS_EPOCH_SHIFT;
 	for (; to != 0 && actions_room(a); to &= to - 1) {
 		uint8_t node = (uint8_t)__builtin_ctz(to);
 
@@ -329,7 +334,7 @@ static void note_outage(struct replica *r, uint8_t from, const struct wire_messa
 	deadlines_count_outage(r, r->now_ns);
 }
 
-void deadlines_on_clocks(struct replica *r, const struct event *ev)
+void deadlines_on_clocks(struct replica *r, const struct event *ev, uint32_t epoch)
 {
 	const struct wire_header *h = ev->header;
 	const struct wire_message *m = ev->message;
@@ -344,6 +349,9 @@ void deadlines_on_clocks(struct replica *r, const struct event *ev)
 	if (!(m->clocks.flags & CLOCKS_MAY_STOP))
 		r->clocks.unstoppable |= replica_bit(h->from);
 	deadlines_update_writers(r, r->now_ns);
+	/* A lagging node could mistake a new writer's clock for a retired one (D-CURRENT). */
+	if (m->clocks.flags >> CLOCKS_EPOCH_SHIFT > epoch)
+		return;
 	if (clocks_merge(&r->clocks, h->from, m->value, m->value_bytes, r->now_ns))
 		note_outage(r, h->from, m);
 	else

@@ -14,6 +14,8 @@
 #include "dataplane/worker_priv.h"
 #include "replication/core/expiry/lease_record.h"
 #include "replication/core/replica_common.h"
+#include "replication/raft/raft_priv.h"
+#include "replication/raft_shard/raft_shard_priv.h"
 #include "tests/unit/dataplane/worker_rig.h"
 
 #define MS	 1000000ull
@@ -269,6 +271,137 @@ static void an_elected_leader_starts_a_new_clock(void **state)
 	/* Only the successor has given up its generation. */
 	assert_true((replica_at(follower)->clocks.generation == 0) !=
 		    (replica_at(node_after(follower))->clocks.generation == 0));
+	end();
+}
+
+static void install_at(uint8_t node, const struct view *v)
+{
+	assert_true(worker_install_view(rig.node[node].worker, v, rig.now_ns));
+	assert_true(worker_set_lease(rig.node[node].worker, v->epoch, UINT64_MAX, rig.now_ns));
+}
+
+/* The server starts a clock and is paused. It must already have a session. */
+static void pause_server_with_new_clock(void)
+{
+	deadlines_begin(replica_at(server), 0, rig.now_ns);
+	rig_turn(10 * MS);
+	rig_pause(server, 1000 * MS);
+}
+
+static void expect_full_ttl_after_pause(void)
+{
+	assert_int_equal(put_for("k", EDIT_IN, 500), STATUS_OK);
+	rig_turn(100 * MS);
+	expect("k", "7", 1, 300, 500);
+}
+
+static struct view view_of(uint8_t members, uint8_t shadows)
+{
+	struct view v = { .epoch = ++epoch, .members = members, .shadows = shadows };
+
+	for (uint8_t n = 0; n < RIG_NODES; n++) {
+		v.incarnation[n] = rig.node[n].sb.incarnation;
+		v.since[n] = rig.node[n].sb.incarnation > replica_at(1)->view.incarnation[n]
+				     ? epoch
+				     : replica_at(1)->view.since[n];
+	}
+	return v;
+}
+
+/* Node 0 restarts as a virtual machine and catches up. Returns the view that promotes it. */
+static struct view rejoin_server(void)
+{
+	struct view v;
+
+	rig_stop(0);
+	rig_start(0);
+	replica_at(0)->config.confirm_reads = true;
+	v = view_of(6, 1);
+	rig_install(&v);
+	rig_turn(100 * MS);
+	return view_of(7, 0);
+}
+
+/* A report that arrived first would advance the server's own clock, and so hide the fault. */
+static bool reaches_server_before_ttl(const struct netdev_buf *buf)
+{
+	if (is_held(server, "k"))
+		rig.drops = NULL;
+	return rig.drops && buf->data[5] == server;
+}
+
+static void a_missed_promotion_shortens_no_ttl(void **state)
+{
+	struct view v;
+
+	begin(state);
+	v = rejoin_server();
+	install_at(0, &v);
+	install_at(1, &v);
+	rig_turn(10 * MS);
+	assert_int_equal(get("k"), STATUS_NOT_FOUND);
+	pause_server_with_new_clock();
+	rig.drops = reaches_server_before_ttl;
+	install_at(2, &v);
+	expect_full_ttl_after_pause();
+	end();
+}
+
+/* A restarted node can install an older view than the one in which it has logged a clock. */
+static void an_outdated_view_releases_no_clock(void **state)
+{
+	uint8_t record[CLOCKS_BYTES_MAX];
+	struct view old;
+
+	begin(state);
+	old = view_of(6, 0);
+	replica_at(0)->config.confirm_reads = true;
+	assert_int_equal(put_for("k", EDIT_IN, 5000), STATUS_OK);
+	rig_stop(2);
+	rig_start(2);
+	assert_true(worker_install_view(rig.node[2].worker, &old, rig.now_ns));
+	deadlines_update_writers(replica_at(2), rig.now_ns);
+	rig_pause(0, 1000 * MS);
+	(void)clocks_pack(&replica_at(2)->clocks, 0, rig.now_ns, record);
+	assert_in_range(replica_at(2)->clocks.steady[0]->ns, 0, 100 * MS);
+	end();
+}
+
+static uint8_t uninformed;
+
+static bool is_raft_frame_of_uninformed(const struct netdev_buf *buf)
+{
+	const uint8_t to = buf->data[5], from = buf->data[11];
+	struct wire_header h;
+
+	return (to == uninformed || from == uninformed) && buf->bytes > FRAME_HEADERS_BYTES &&
+	       wire_header_decode(buf->data + FRAME_HEADERS_BYTES, buf->bytes - FRAME_HEADERS_BYTES,
+				  &h) == WIRE_OK &&
+	       h.kind == WIRE_RAFT;
+}
+
+static void a_missed_election_shortens_no_ttl(void **state)
+{
+	struct view v;
+	uint8_t former;
+
+	begin(state);
+	former = put_on_virtual_leader(60000);
+	server = node_after(former);
+	uninformed = node_after(server);
+	raft_shard_of(replica_at(uninformed))->raft->election_at_ns = UINT64_MAX;
+	rig.drops = is_raft_frame_of_uninformed;
+	v = view_of(7, 0);
+	v.slow = replica_bit(former) | replica_bit(uninformed);
+	rig_install(&v);
+	for (uint32_t i = 0; !raft_shard_leads(raft_shard_of(replica_at(server))); i++) {
+		assert_true(i < 1000);
+		rig_turn(10 * MS);
+	}
+	assert_int_equal(get("k"), STATUS_OK);
+	pause_server_with_new_clock();
+	assert_int_equal(raft_leader(raft_shard_of(replica_at(uninformed))->raft), former);
+	expect_full_ttl_after_pause();
 	end();
 }
 
@@ -870,6 +1003,9 @@ int main(void)
 		cmocka_unit_test(a_virtual_machine_reports_its_clock_after_a_ttl),
 		cmocka_unit_test_prestate(the_ttl_of_a_failed_leader_runs_out, &raft),
 		cmocka_unit_test_prestate(an_elected_leader_starts_a_new_clock, &raft),
+		cmocka_unit_test(a_missed_promotion_shortens_no_ttl),
+		cmocka_unit_test(an_outdated_view_releases_no_clock),
+		cmocka_unit_test_prestate(a_missed_election_shortens_no_ttl, &raft),
 		BOTH(what_nobody_asks_for_goes_too),
 		BOTH(concurrent_expiry_counts_once),
 		BOTH(the_sweep_visits_only_due_keys),

@@ -311,6 +311,30 @@ void rig_stop(uint8_t n)
 	node->worker = NULL;
 }
 
+static uint64_t stopped_clock_ns(void *context)
+{
+	const struct node *node = rig.node;
+
+	(void)context;
+	while (node->lost_ns == 0)
+		node++;
+	return rig.now_ns - node->lost_ns;
+}
+
+void rig_pause(uint8_t n, uint64_t ns)
+{
+	struct node *node = &rig.node[n];
+	struct worker *worker = node->worker;
+
+	node->worker = NULL;
+	node->net.down = true;
+	rig_turn(ns);
+	node->net.down = false;
+	node->worker = worker;
+	node->lost_ns += ns;
+	worker->base.config.clock_ns = stopped_clock_ns;
+}
+
 void rig_end(void)
 {
 	worker_will_stop = false;
@@ -331,7 +355,7 @@ void rig_turn(uint64_t ns)
 			sim_disk_advance(rig.node[n].disk, rig.now_ns);
 			if (rig.node[n].config.spill.disk)
 				sim_disk_advance(rig.node[n].config.spill.disk, rig.now_ns);
-			worker_poll(rig.node[n].worker, rig.now_ns);
+			worker_poll(rig.node[n].worker, rig.now_ns - rig.node[n].lost_ns);
 			sequencer_check(rig.node[n].worker->sequencer);
 		}
 	}

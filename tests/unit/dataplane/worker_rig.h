@@ -44,6 +44,7 @@ struct node {
 	struct worker_stats stats;
 	struct worker *worker;
 	void *mem;
+	uint64_t lost_ns; /* how long its clock has stopped in rig_pause */
 };
 
 struct rig {
@@ -89,6 +90,10 @@ void rig_serve(void);
 
 /* rig_turn: all that run go round, for so long. */
 void rig_turn(uint64_t ns);
+
+/* Runs the other nodes for `ns`, while this one and its clock stop. It loses all frames.
+ * Only one node of a rig may be paused. */
+void rig_pause(uint8_t n, uint64_t ns);
 
 /* rig_addr: where a node hears a shard. rig_deliver: a copy of the frame arrives there. */
 struct frame_addr rig_addr(uint8_t n, uint16_t shard);
