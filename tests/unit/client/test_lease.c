@@ -606,6 +606,99 @@ static void a_returning_expirer_continues_its_count(void **state)
 	assert_in_range(probes_until_due(x, announce(x, id, ttl_ns), 1, 1000), 100, 110);
 }
 
+/* ---- a paused expirer ------------------------------------------------------------------------ */
+
+#define PAUSED_TTL_NS (RECHECK_TICKS * TICK_NS)
+
+/* The timer is on a clock that keeps running while the expirer's stops. */
+static uint64_t lease_id, renewed_ns, paused_ns;
+static struct lease_expirer *expirer;
+
+/* A real probe would also restart the watch, which this store refuses, and so clear the table. */
+static void complete_probe(void)
+{
+	struct tracked *l = find(expirer, lease_id);
+
+	expirer->sent_ns = client->now_ns;
+	note_probe(expirer);
+	if (l)
+		queue_if_due(expirer, l);
+	start_checks(expirer);
+}
+
+static bool is_alive_after(uint64_t ns)
+{
+	for (uint64_t end_ns = rig->now_ns + ns; rig->now_ns < end_ns; step()) {
+		rig->left_ms =
+			LEASE_METER_MS - (rig->now_ns + paused_ns - renewed_ns) / NSEC_PER_MSEC;
+		if (client->now_ns >= expirer->sent_ns + TICK_NS)
+			complete_probe();
+	}
+	return find_record(LEASE_RECORD_TIMER) != NULL;
+}
+
+static void renew_lease(void)
+{
+	assert_int_equal(call((struct cairn_lease_op) { CAIRN_LEASE_RENEW, .id = lease_id }),
+			 STATUS_OK);
+	renewed_ns = rig->now_ns + paused_ns;
+}
+
+/* The expirer has been active for more than a TTL when it learns of the lease. */
+static void grant_under_expirer(void)
+{
+	expirer = lease_expirer_create(client, TICK_NS, LEASE_NEVER);
+	renewed_ns = paused_ns = 0;
+	stop_probes(expirer);
+	(void)is_alive_after(2 * PAUSED_TTL_NS);
+	assert_int_equal(
+		call((struct cairn_lease_op) { CAIRN_LEASE_GRANT, .ttl_ns = PAUSED_TTL_NS }),
+		STATUS_OK);
+	lease_id = outcome.id;
+	renewed_ns = rig->now_ns;
+	(void)announce(expirer, lease_id, PAUSED_TTL_NS);
+	start_checks(expirer);
+}
+
+static void a_pause_of_the_expirer_restarts_a_lease(void **state)
+{
+	(void)state;
+	grant_under_expirer();
+	assert_true(is_alive_after(PAUSED_TTL_NS * 3 / 4));
+	paused_ns += 2 * PAUSED_TTL_NS;
+	assert_true(is_alive_after(PAUSED_TTL_NS));
+	assert_in_range(expirer->calm_ns, 0, PAUSED_TTL_NS);
+	assert_false(is_alive_after(PAUSED_TTL_NS / 2));
+}
+
+static void a_pause_before_the_first_check_restarts_a_lease(void **state)
+{
+	(void)state;
+	grant_under_expirer();
+	paused_ns += 2 * PAUSED_TTL_NS;
+	assert_true(is_alive_after(PAUSED_TTL_NS));
+}
+
+static void a_pause_after_a_renewal_leaves_half_a_ttl(void **state)
+{
+	(void)state;
+	grant_under_expirer();
+	assert_true(is_alive_after(PAUSED_TTL_NS * 9 / 10));
+	renew_lease();
+	paused_ns += PAUSED_TTL_NS * 4 / 5;
+	assert_true(is_alive_after(PAUSED_TTL_NS / 2));
+}
+
+static void without_a_pause_a_lease_ends_on_time(void **state)
+{
+	(void)state;
+	grant_under_expirer();
+	assert_true(is_alive_after(PAUSED_TTL_NS * 3 / 5));
+	renew_lease();
+	assert_true(is_alive_after(PAUSED_TTL_NS - TICK_NS));
+	assert_false(is_alive_after(5 * TICK_NS));
+}
+
 /* ---- a slow cluster -------------------------------------------------------------------------- */
 
 static void probes_succeed_although_every_write_is_slow(void **state)
@@ -806,6 +899,10 @@ int main(void)
 		TEST(recurring_outages_extend_only_a_renewed_lease),
 		TEST(a_rolled_back_timer_ends_with_its_list),
 		TEST(a_returning_expirer_continues_its_count),
+		TEST(a_pause_of_the_expirer_restarts_a_lease),
+		TEST(a_pause_before_the_first_check_restarts_a_lease),
+		TEST(a_pause_after_a_renewal_leaves_half_a_ttl),
+		TEST(without_a_pause_a_lease_ends_on_time),
 		TEST(probes_succeed_although_every_write_is_slow),
 		TEST(a_repeated_enqueue_keeps_its_lock_timeout),
 		TEST(a_repeated_check_keeps_its_lock_timeout),

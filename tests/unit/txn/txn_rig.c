@@ -129,9 +129,13 @@ static void serve_read(struct txn_rig *r, uint32_t client, const struct wire_mes
 		reply.status = (uint8_t)r->after_read(m, reply.status);
 	if (reply.status == STATUS_DENIED)
 		reply.ts = (struct op_ts) { 0 };
-	if (reply.status == STATUS_OK)
-		v = value_with(value_of_entry(e),
-			       value_deadline(value_of_entry(e), &ttl) ? &ttl : NULL, room);
+	if (reply.status == STATUS_OK) {
+		bool has_ttl = value_deadline(value_of_entry(e), &ttl);
+
+		if (r->left_ms != 0)
+			ttl = (struct deadline) { .due_ms = r->left_ms };
+		v = value_with(value_of_entry(e), has_ttl ? &ttl : NULL, room);
+	}
 	if (reply.status == STATUS_NOT_FOUND && m->ts.writer == WIRE_READ_SNAPSHOT)
 		v = (struct value) { (const uint8_t *)&absence, sizeof(absence), 0 };
 	reply.value = v.data;

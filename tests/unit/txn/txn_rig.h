@@ -29,6 +29,7 @@ struct txn_rig {
 	uint32_t unknown_ppm, refuse_ppm, slow_ppm, resolve_ppm;
 	bool is_full;	    /* only neutral transactions may take locks and write records */
 	uint64_t update_ns; /* an additional delay for updates */
+	uint64_t left_ms;   /* unless 0, the remaining TTL that reads report */
 	uint32_t term;	    /* unless 0, the replies to reads name it, with node 0 as the leader */
 	/* Optional. Runs after each read and returns the status of its reply. */
 	enum status (*after_read)(const struct wire_message *request, enum status status);

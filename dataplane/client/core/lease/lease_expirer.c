@@ -6,8 +6,8 @@
  *
  *   0  u32 ID   4  u32 time since the last long outage, in CALM_TICKS
  *
- * The active expirer learns the leases from a watch on their lists. It reads a lease's timer only
- * when the lease could be due, so renewals cost it nothing.
+ * The active expirer learns the leases from a watch on their lists. It reads a lease's timer twice
+ * per TTL and when the lease could be due, so renewals cost it nothing.
  */
 #include "dataplane/client/core/lease/lease_expirer_priv.h"
 
@@ -355,6 +355,16 @@ static void on_timer_deleted(struct lease_task *t)
 	on_timer_gone(t, l);
 }
 
+static uint64_t age_of(uint64_t meter_ms)
+{
+	return (LEASE_METER_MS - min_u64(meter_ms, LEASE_METER_MS)) * NSEC_PER_MSEC;
+}
+
+static bool is_short(const struct lease_expirer *x, const struct tracked *l)
+{
+	return l->ttl_ns < SHORT_TTL_TICKS * x->tick_ns;
+}
+
 /*
  * Returns how much of its TTL a lease still had when the last successful probe was sent. Later time
  * does not count, because an outage may have begun (L-PROBED).
@@ -362,8 +372,8 @@ static void on_timer_deleted(struct lease_task *t)
 static uint64_t remaining_ns(const struct lease_expirer *x, const struct tracked *l,
 			     uint64_t meter_ms)
 {
-	uint64_t age_ns = (LEASE_METER_MS - min_u64(meter_ms, LEASE_METER_MS)) * NSEC_PER_MSEC;
-	uint64_t resumed_ns = l->ttl_ns < SHORT_TTL_TICKS * x->tick_ns ? x->stall_ns : x->outage_ns;
+	uint64_t age_ns = age_of(meter_ms);
+	uint64_t resumed_ns = max_u64(is_short(x, l) ? x->stall_ns : x->outage_ns, l->resumed_ns);
 	uint64_t ttl_ns = with_margin(l->ttl_ns);
 
 	if (x->probes - l->renewed_probe > SILENT_TTLS * (ttl_ns / x->tick_ns + 1)) /* L-SILENT */
@@ -377,6 +387,27 @@ static uint64_t remaining_ns(const struct lease_expirer *x, const struct tracked
 	return ttl_ns - min_u64(age_ns, ttl_ns);				    /* L-AGE */
 }
 
+/*
+ * The probes miss an outage during which this machine's clock has stopped. A timer on another
+ * node's clock then ages faster than local time passes (L-PAUSE). Call this before note_timer.
+ */
+static void note_age(struct lease_expirer *x, struct tracked *l, struct op_ts version,
+		     uint64_t age_ns)
+{
+	uint64_t now_ns = lease_now(&x->task);
+	uint64_t explained_ns =
+		(op_ts_same(version, l->timer) ? l->age_ns : 0) + now_ns - l->read_ns;
+	uint64_t missed_ns = age_ns - min_u64(age_ns, explained_ns);
+	bool is_first_read = l->timer.version == 0;
+
+	if (missed_ns > (is_short(x, l) ? STALL_TICKS : OUTAGE_TICKS) * x->tick_ns)
+		l->resumed_ns = now_ns;
+	if (missed_ns > LONG_OUTAGE_TICKS * x->tick_ns && !is_first_read)
+		x->calm_ns = 0;
+	l->read_ns = now_ns;
+	l->age_ns = age_ns;
+}
+
 static void note_timer(const struct lease_expirer *x, struct tracked *l, struct op_ts version)
 {
 	if (op_ts_same(version, l->timer))
@@ -387,11 +418,13 @@ static void note_timer(const struct lease_expirer *x, struct tracked *l, struct 
 
 static void on_timer(struct lease_task *t)
 {
-	const struct lease_expirer *x = helper_of(t)->expirer;
+	struct lease_expirer *x = helper_of(t)->expirer;
 	struct tracked *l = find(x, helper_of(t)->id);
 
-	if (l && t->status == STATUS_OK)
+	if (l && t->status == STATUS_OK) {
+		note_age(x, l, t->version, age_of(t->number));
 		note_timer(x, l, t->version);
+	}
 	if (l && t->status == STATUS_NOT_FOUND) {
 		on_timer_gone(t, l);
 	} else if (!l || t->status != STATUS_OK) {
@@ -399,7 +432,8 @@ static void on_timer(struct lease_task *t)
 	} else if (remaining_ns(x, l, t->number) != 0) {
 		l->has_expired = l->is_overdue = false;
 		l->gone_ns = 0;
-		end_check(t, remaining_ns(x, l, t->number));
+		/* After a renewal, note_age can miss a pause that is shorter than this wait. */
+		end_check(t, min_u64(remaining_ns(x, l, t->number), l->ttl_ns / 2));
 	} else {
 		lease_op_record(t, LEASE_RECORD_TIMER, l->id);
 		lease_op_edit(t, EDIT_IF_VERSION, EDIT_DELETE); /* L-RENEWAL-WINS */
@@ -452,9 +486,13 @@ static bool track(struct lease_expirer *x, const struct cairn_event *e)
 		if (!*at)
 			return false;
 		(*at)->id = list.id;
+		(*at)->read_ns = lease_now(&x->task);
 		if (former) {
 			(*at)->timer = former->timer;
 			(*at)->renewed_probe = former->renewed_probe;
+			(*at)->read_ns = former->read_ns;
+			(*at)->age_ns = former->age_ns;
+			(*at)->resumed_ns = former->resumed_ns;
 		}
 		x->counts.leases++;
 	}

@@ -13,10 +13,12 @@ struct tracked {
 	struct tracked *next; /* in its bucket */
 	TAILQ_ENTRY(tracked) link;
 	uint64_t id, ttl_ns, due_ns;
-	struct op_ts timer;	/* its version at the last check */
-	uint64_t renewed_probe; /* the expirer's `probes` when it first read that version */
-	uint64_t gone_ns;	/* when its timer was first found absent, or 0 */
-	uint8_t aborts;		/* passed from each check's task to the next */
+	struct op_ts timer;	  /* its version at the last check */
+	uint64_t renewed_probe;	  /* the expirer's `probes` when it first read that version */
+	uint64_t read_ns, age_ns; /* when the last check read the timer, and its age then */
+	uint64_t resumed_ns;	  /* when the age last revealed a pause of this machine, or 0 */
+	uint64_t gone_ns;	  /* when its timer was first found absent, or 0 */
+	uint8_t aborts;		  /* passed from each check's task to the next */
 	bool is_queued, is_checked;
 	bool has_expired; /* this expirer has deleted its timer, or tried to */
 	bool is_overdue;  /* its holder knows that it has lost its locks */
