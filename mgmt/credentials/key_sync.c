@@ -234,6 +234,29 @@ static void fence_outdated_peers(struct key_sync *s)
 	}
 }
 
+/* Returns the bitmap of the peers that are not known to have this node's revision. */
+static uint8_t lacking_peers(const struct key_sync *s)
+{
+	uint8_t manual = key_sync_manual(s), lacking = 0;
+
+	for (uint8_t n = 0; n < NODES_MAX; n++) {
+		bool has = manual >> n & 1 ? s->paxos.cluster.fingerprint[n] == s->keys.fingerprint
+					   : s->paxos.peer[n].state.digest == s->paxos.own.digest;
+
+		lacking |= (uint8_t)(s->paxos.cluster.peers & (uint32_t)!has << n);
+	}
+	return lacking;
+}
+
+/* A Hermes write needs only the members, so only a member with the revision can fence it. */
+static bool is_unfenced(const struct key_sync *s)
+{
+	uint8_t members = s->paxos.cluster.members;
+	uint8_t outdated = lacking_peers(s) & (uint8_t)~key_sync_manual(s);
+
+	return members != 0 && (members & ~outdated) == 0;
+}
+
 bool key_sync_has_missed_revision(const struct key_sync *s)
 {
 	return s->paxos.is_fenced;
@@ -253,6 +276,8 @@ void key_sync_advance(struct key_sync *s, const struct keyring *file)
 	paxos_conclude(r, is_manual(s) && !r->unsaved ? 1u << r->node | key_sync_manual(s) : 0,
 		       s->keys.nodes_required ? 0 : keyless);
 	fence_outdated_peers(s);
+	if (is_unfenced(s))
+		s->unfenced_ns = r->now_ns;
 	/* A process that is fenced before its first lease has admitted nothing. */
 	r->is_fenced &= s->has_served;
 	s->has_served |= r->current_until_ns != 0;
@@ -270,20 +295,15 @@ void key_sync_old_use(struct key_sync *s, uint16_t principal, uint32_t ip)
 
 void key_sync_status(const struct key_sync *s, struct key_status *status)
 {
+	uint64_t waited_ns = s->paxos.now_ns - max_u64(s->paxos.commit_ns, s->unfenced_ns);
+
 	status->serial = s->paxos.own.serial;
 	status->committed = s->paxos.committed;
 	status->unsaved = s->paxos.unsaved;
 	status->manual = key_sync_manual(s);
-	status->lacking = 0;
-	for (uint8_t n = 0; n < NODES_MAX; n++) {
-		bool has = status->manual >> n & 1
-				   ? s->paxos.cluster.fingerprint[n] == s->keys.fingerprint
-				   : s->paxos.peer[n].state.digest == s->paxos.own.digest;
-
-		status->lacking |= (uint8_t)(s->paxos.cluster.peers & (uint32_t)!has << n);
-	}
-	status->settled = s->paxos.committed && ((status->lacking & ~status->manual) == 0 ||
-						 s->paxos.now_ns - s->paxos.commit_ns >= SETTLE_NS);
+	status->lacking = lacking_peers(s);
+	status->settled = s->paxos.committed &&
+			  ((status->lacking & ~status->manual) == 0 || waited_ns >= SETTLE_NS);
 	status->use_count = 0;
 	for (uint32_t i = 0; i < s->keys.client_count; i++)
 		if (s->use[i].at_ns != 0)

@@ -24,6 +24,7 @@ struct key_sync {
 	bool has_served;		     /* this process has held a lease */
 	uint64_t manual_since_ns[NODES_MAX]; /* since when each peer has run without a key file */
 	uint64_t caught_up_ns[NODES_MAX];    /* when each peer last had this node's revision */
+	uint64_t unfenced_ns;		     /* when all Hermes members last lacked that revision */
 	uint32_t use_cursor[NODES_MAX];
 	struct keyring scratch;
 	/* By client index: requests under the previous secret, at this node and at any node. */

@@ -23,6 +23,7 @@ struct key_cluster {
 	uint8_t peers;			 /* the other nodes of the cluster */
 	uint8_t alive;			 /* peers from which the view service is receiving */
 	uint8_t keyless;		 /* peers that have no key file */
+	uint8_t members;		 /* Hermes: every write needs each of them; 0 with Raft */
 	bool may_be_outdated;		 /* the voters are from a stale disk's log */
 	uint64_t fingerprint[NODES_MAX]; /* of each peer's key file in its last handshake, or 0 */
 };

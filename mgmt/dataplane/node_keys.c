@@ -290,6 +290,7 @@ static void observe_cluster(const struct node *node, struct key_cluster *c)
 	*c = (struct key_cluster) { .voters = status.conf.voters,
 				    .voters_old = status.conf.voters_old,
 				    .may_be_outdated = !has_vote };
+	c->members = status.engine == ENGINE_HERMES ? status.state.members : 0;
 	c->keyless = atomic_load_explicit(&x->keyless_peers, memory_order_relaxed);
 	for (uint8_t n = 0; n < NODES_MAX; n++) {
 		if (n == status.node || (status.state.node[n].want == WANT_NONE &&

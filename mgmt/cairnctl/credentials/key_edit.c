@@ -293,7 +293,7 @@ int key_edit_begin(const struct ctl_call *call, struct key_edit **ret_edit)
 			return CTL_EXIT_OK;
 		if (!running || !waiter_pause(&waiter))
 			return fail_unconfirmed(
-				"no majority has confirmed this node's key file, so the "
+				"the cluster has not confirmed this node's key file, so the "
 				"command made no further change to it");
 	}
 }
@@ -508,10 +508,11 @@ int key_edit_commit(struct key_edit *e)
 	}
 	/* Installing a file is also the way to reconnect a node that is cut off. */
 	if (outcome == OUTCOME_WAITING && e->incoming != 0)
-		output_note("warning: updated %s, but no majority has confirmed it yet", e->path);
+		output_note("warning: updated %s, but the cluster has not confirmed it yet",
+			    e->path);
 	else if (outcome == OUTCOME_WAITING)
 		return fail_unconfirmed(
-			"no majority has confirmed the change; whenever this node runs, it "
+			"the cluster has not confirmed the change; whenever this node runs, it "
 			"proposes the change until it succeeds or another change comes first");
 	return CTL_EXIT_OK;
 }

@@ -215,7 +215,7 @@ static struct node {
 static enum { UNUSED, IN_DOUBT, ADDED, REMOVED } client[PRINCIPALS];
 static uint32_t node_count, loss_percent, settled_edits, refused_edits;
 static uint16_t next_client;
-static uint8_t keyless, joint_voters;
+static uint8_t keyless, joint_voters, members;
 static uint64_t now_ns, rng;
 
 static uint32_t below(uint32_t limit)
@@ -241,7 +241,7 @@ static void start(uint32_t count, uint64_t seed)
 	now_ns = 1;
 	loss_percent = 0;
 	next_client = 3;
-	keyless = joint_voters = 0;
+	keyless = joint_voters = members = 0;
 	for (uint8_t n = 0; n < count; n++) {
 		node[n].stored = base;
 		boot(n);
@@ -286,6 +286,7 @@ static void step(uint8_t n)
 		cluster.fingerprint[peer] = node[peer].stored.fingerprint;
 	}
 	cluster.keyless = keyless;
+	cluster.members = members;
 	cluster.voters_old = joint_voters;
 	if (x->old_voters != 0) {
 		cluster.voters = x->old_voters;
@@ -745,6 +746,38 @@ static void paused_node_is_fenced_until_it_restarts(void **state)
 	}
 }
 
+static void revocation_waits_for_the_only_member(void **state)
+{
+	(void)state;
+	start(3, 1);
+	members = 1u << 2;
+	run(3 * SECOND);
+	node[2].paused = 10 * SECOND;
+	begin_edit(&node[0], 1);
+	run(10 * SECOND);
+	assert_true(node[0].sync.paxos.committed);
+	assert_int_equal(client[1], IN_DOUBT);
+	run(SECOND);
+	assert_int_equal(client[1], REMOVED);
+}
+
+/* Two members are paused together, and only one of them resumes. */
+static void revocation_waits_until_a_member_fences(void **state)
+{
+	(void)state;
+	start(5, 1);
+	members = 1u << 3 | 1u << 4;
+	run(3 * SECOND);
+	node[3].paused = 10 * SECOND;
+	node[4].paused = UINT32_MAX;
+	begin_edit(&node[0], 1);
+	for (uint32_t i = 0; client[1] != REMOVED; i++) {
+		assert_true(i < 15 * SECOND);
+		run(1);
+	}
+	assert_int_equal(node[3].sync.paxos.fenced, 1u << 4);
+}
+
 static void timely_and_silent_nodes_are_not_fenced(void **state)
 {
 	(void)state;
@@ -820,6 +853,8 @@ int main(void)
 		cmocka_unit_test_setup(stale_disk_relearns_from_every_majority, setup),
 		cmocka_unit_test_setup(forgotten_promise_completes_no_round, setup),
 		cmocka_unit_test_setup(paused_node_is_fenced_until_it_restarts, setup),
+		cmocka_unit_test_setup(revocation_waits_for_the_only_member, setup),
+		cmocka_unit_test_setup(revocation_waits_until_a_member_fences, setup),
 		cmocka_unit_test_setup(timely_and_silent_nodes_are_not_fenced, setup),
 		cmocka_unit_test_setup(stale_disk_relearns_among_keyless_peers, setup),
 		cmocka_unit_test_setup(new_cluster_has_nothing_to_relearn, setup),
