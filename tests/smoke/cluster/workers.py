@@ -103,19 +103,8 @@ def memory_follows_shards(lab):
     # The excess must be larger than the Raft entries that a start leaves unapplied.
     lab.up("--shards", 4, "--keys", 80000, "--wal-bytes", "16MiB")
     lab.ctl("kv", "import", "-", data="".join(f"{{c}}{i}\tv\n" for i in range(24500)), code=0)
-    lab.ctl("lab", "kill", 1, code=0)
-    set_workers(lab, 1, 3)
-    lab.ctl("lab", "start", 1, code=1)
-    advice = re.search(r"keys_max to at least (\d+)", Path(lab.dir, "node1/cairnd.log").read_text())
-    expect(advice, "the node names the size that suffices")
-    lab.ctl("lab", "kill", 1)
-    config = Path(lab.dir, "node1/node.toml")
-    config.write_text(re.sub(r"keys_max = \d+", f"keys_max = {advice[1]}", config.read_text()))
-    lab.ctl("lab", "start", 1, code=0)
-    lab.serving()
-    expect(len(everything(lab, 1)) == 24500, "the node has every key")
 
-    # With four workers, the data does not fit either. The node must keep its logs as they are.
+    # With four workers, the data does not fit. The node must keep its logs as they are.
     lab.ctl("lab", "kill", 0, code=0)
     set_workers(lab, 0, 4)
     lab.ctl("lab", "start", 0, code=1)
@@ -125,6 +114,19 @@ def memory_follows_shards(lab):
     lab.ctl("lab", "start", 0, code=0)
     lab.serving()
     expect(len(everything(lab, 0)) == 24500, "the node has kept every key")
+
+    # Nor does it fit three workers. The quota follows the smallest node, so all nodes must grow.
+    lab.ctl("lab", "kill", 1, code=0)
+    set_workers(lab, 1, 3)
+    lab.ctl("lab", "start", 1, code=1)
+    advice = re.search(r"keys_max to at least (\d+)", Path(lab.dir, "node1/cairnd.log").read_text())
+    expect(advice, "the node names the size that suffices")
+    lab.ctl("lab", "kill", "all")
+    for config in Path(lab.dir).glob("node*/node.toml"):
+        config.write_text(re.sub(r"keys_max = \d+", f"keys_max = {advice[1]}", config.read_text()))
+    lab.ctl("lab", "start", code=0)
+    lab.serving()
+    expect(len(everything(lab, 1)) == 24500, "the node has every key")
 
 
 def test(build, _args):
