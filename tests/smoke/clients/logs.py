@@ -328,7 +328,8 @@ def partial(lab):
     cut = backup_chunks([r for r in saved if r[0].startswith(b".redis/log/b/e/")])[:-1]
     lab.ctl("backups", "restore", "-", "--missing", data=b"".join(cut), text=False, code=1)
     lab.error("CAIRN-0462", 5, "log", "tail", "b")
-    said = restore([(b"denied%d" % i, b"x") for i in range(300)] + saved, "--force", env=env)
+    # More keys than RESTORE_WINDOW, so that the failure is known before the first key of a log.
+    said = restore([(b"denied%d" % i, b"x") for i in range(3000)] + saved, "--force", env=env)
     expect("DENIED" in said and lab.records("b") == ["saved"], f"b is completed: {said}")
     expect(lab.records("a") == ["saved", "later"], "a failed restore replaces no further log")
 
