@@ -62,7 +62,9 @@ def write_to_storage(fencing_token):
 cairn.Lease.wait_ended = lambda lease: client.get("services/web/1") or sys.exit(1)
 async def main():
 """
-PYTHON_OUTPUTS = ["b'hello'", "b'config/mode', b'on'", "'token', True", "[b'hello']"]
+# For each block: the expression to print after it, and the output.
+PYTHON_OUTPUTS = [("", "b'hello'"), ("", "b'config/mode', b'on'"), ("", "'token', True"),
+                  ("client.get('report/body')", "b'done'"), ("values", "[b'hello']")]
 GO_START = """package main
 import ("cairn"; "context"; "fmt"; "log"; "time")
 func main() {
@@ -104,9 +106,9 @@ def c_programs(lab, env, libraries):
 def python_programs(lab, env):
     found = blocks("python")
     expect(len(found) == len(PYTHON_OUTPUTS), f"each Python block has an expected output: {found}")
-    for (page, code), wanted in zip(found, PYTHON_OUTPUTS):
+    for (page, code), (effect, wanted) in zip(found, PYTHON_OUTPUTS):
         if not code.startswith("import cairn"):
-            code = (PYTHON_START + textwrap.indent(code + "print(values)\n", " ") +
+            code = (PYTHON_START + textwrap.indent(f"{code}print({effect})\n", " ") +
                     "asyncio.run(main())")
         output = run(lab, env, sys.executable, "-Bc", code)
         expect(wanted in output, f"{page}: {output}")
