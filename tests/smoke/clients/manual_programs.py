@@ -51,6 +51,7 @@ C_FRAGMENTS = {
 # Printing an event or waiting for the lease's end would otherwise continue forever.
 PYTHON_START = """
 import asyncio, sys, cairn
+from cairn import txn
 client, keys = cairn.Client(), ["greeting"]
 def print(*words):
     sys.stdout.write(f"{words}\\n")
