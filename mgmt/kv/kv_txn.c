@@ -15,14 +15,14 @@
 
 #define INPUT_BYTES_MAX (32u << 20) /* leaves space for escapes, and for both branches */
 
-/* `text` has INPUT_BYTES_MAX + 1 bytes. */
-static int read_script(const char *path, char *text, struct txn_script *script)
+/* `*text` has INPUT_BYTES_MAX + 1 bytes. It is shrunk, so that the results can use the memory. */
+static int read_script(const char *path, char **text, struct txn_script *script)
 {
 	const char *name = strcmp(path, "-") == 0 ? "standard input" : path;
 	uint32_t unused;
 	int fd = user_open(path, &unused);
 	FILE *file = fd < 0 ? NULL : fdopen(fd, "r");
-	size_t bytes = file ? fread(text, 1, INPUT_BYTES_MAX + 1, file) : 0;
+	size_t bytes = file ? fread(*text, 1, INPUT_BYTES_MAX + 1, file) : 0;
 	int error = !file || ferror(file) ? user_errno(errno) : 0;
 
 	if (file && fd != STDIN_FILENO)
@@ -33,8 +33,12 @@ static int read_script(const char *path, char *text, struct txn_script *script)
 	if (bytes > INPUT_BYTES_MAX)
 		return output_fail(CTL_EXIT_USAGE, ERROR_TOO_LARGE, "split the transaction",
 				   "%s has over %u bytes", name, INPUT_BYTES_MAX);
-	text[bytes] = '\0';
-	if (!txn_script_parse(script, text, bytes))
+	char *shrunk = realloc(*text, bytes + 1);
+
+	if (shrunk)
+		*text = shrunk;
+	(*text)[bytes] = '\0';
+	if (!txn_script_parse(script, *text, bytes))
 		return output_fail(CTL_EXIT_USAGE, ERROR_TRANSACTION_INVALID,
 				   "cairnctl help kv txn", "%s, line %u: %s", name, script->line,
 				   script->error);
@@ -185,7 +189,7 @@ int kv_txn(const struct ctl_call *call)
 
 	if (!text)
 		return output_fail(CTL_EXIT_FAILED, ERROR_INPUT_FAILED, NULL, "txn: out of memory");
-	rc = read_script(call->argument[0], text, &script);
+	rc = read_script(call->argument[0], &text, &script);
 	if (!rc)
 		rc = guard_writes(script.then_ops, script.request.then_count);
 	if (!rc)
