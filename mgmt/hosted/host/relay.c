@@ -35,9 +35,9 @@ struct client {
 	struct mux_read read; /* while it is in flight, its commands stay in `input` */
 	struct buffer input, output;
 	size_t input_at, output_at;
-	size_t input_kept; /* bytes at the end of `input` that are not forwarded yet */
-	size_t unadmitted; /* bytes at the end of `input` that are not scanned yet */
-	uint64_t users_read, arrived_ns; /* for those: see admission_request(), and their arrival */
+	size_t input_kept;	      /* bytes at the end of `input` that are not forwarded yet */
+	size_t unadmitted;	      /* bytes at the end of `input` that are not scanned yet */
+	uint64_t users_read, read_ns; /* for those: see admission_request(); when they were read */
 	struct hold_queue queue;
 	uint64_t sent;	    /* the position of output_at in `queue` */
 	uint64_t answered;  /* the position in `queue` at which the dialog was last complete */
@@ -288,9 +288,10 @@ static bool is_idle(const struct client *c)
 static void take_commands(struct relay *r, struct client *c, const struct transfer *t,
 			  uint64_t boot_ns)
 {
+	uint64_t arrived_ns = c->unread_ns != 0 ? c->unread_ns : r->now_ns;
 	ssize_t result = t->result;
 
-	c->arrived_ns = c->unread_ns != 0 ? c->unread_ns : r->now_ns;
+	c->read_ns = r->now_ns;
 	c->unread_ns = 0;
 	if (result <= 0) {
 		c->input_ended |= !socket_is_transient(result);
@@ -303,7 +304,7 @@ static void take_commands(struct relay *r, struct client *c, const struct transf
 				? 0
 				: admission_request(&r->admission, boot_ns);
 	r->bytes_in += c->unadmitted;
-	gauge_take_input(&c->dialog.gauge, c->unadmitted, c->arrived_ns);
+	gauge_take_input(&c->dialog.gauge, c->unadmitted, arrived_ns);
 	buffer_add(&c->input, (struct text) { t->data, c->unadmitted });
 }
 
@@ -454,8 +455,8 @@ static void note_delay(const struct relay *r, struct client *c)
 		return;
 	if (r->mode == RELAY_PAUSED && has_commands(c))
 		c->unread_ns = r->now_ns;
-	else if (c->unadmitted > 0 && r->now_ns - c->arrived_ns >= GIVE_UP_NS)
-		c->unread_ns = c->arrived_ns;
+	else if (c->unadmitted > 0 && r->now_ns - c->read_ns >= GIVE_UP_NS)
+		c->unread_ns = c->read_ns;
 }
 
 static void schedule(struct relay *r, struct client *c)
