@@ -66,7 +66,7 @@ def commands(lab):
         lab.error("CAIRN-0443", 2, "kv", "txn", "-", data=bad)
     lab.ctl("kv", "del", "a", "--version", before.split()[1], code=0)
     expect(sorted(lab.ctl("kv", "list").out.splitlines()) == ["b c", "n"], "records are hidden")
-    until(lambda: (lab.metric("commits"), lab.metric("aborts")) >= (2, 1), 20, "the metrics count")
+    until(lambda: lab.metric("commits") >= 2, 20, "the metric counts commits")
     output(lab)
     limits(lab)
     contention(lab)
@@ -184,6 +184,7 @@ def resolver(lab):
     lab.up("--keys", 2000, "--wal-bytes", "16MiB")
     abandon(lab, 10, 0)
     until(lambda: lab.metric("locks_resolved") == 4, 60, "the sweep finds locks that block nothing")
+    until(lambda: lab.metric("aborts") >= 1, 20, "the metric counts the resolver's abort")
     expect_resolved(lab)
     abandon(lab, 20, LONGEST_TIMEOUT)
     # The result is UNKNOWN if the response to the last retry is late.
