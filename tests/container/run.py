@@ -197,7 +197,7 @@ def single(host):
     expect("library=ipsec-mb" in node.log() or " pclmulqdq " not in read("/proc/cpuinfo"),
            "the node does not use the fast AES-GCM library")
     done = node.execute("cairnctl", "health")
-    expect(done.returncode == 0 and not done.stderr, done)
+    expect(done.returncode == 0 and re.fullmatch(r"reads: .*\n", done.stderr), done)
     expect(host.client(node, "put", "native", "hello").returncode == 0, "the libcairn client")
     expect(host.client(node, "get", "native", credential=False).returncode != 0, "no credential")
     done = node.execute("cairnctl", "hosted", "create", "jobs", "--port", "6390", "--memory",
