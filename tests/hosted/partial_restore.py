@@ -14,8 +14,8 @@ LEASE_MARK = (1 << 43) - 2
 
 
 def contents(lab):
-    return dict(line.split("\t") for line in lab.ctl("kv", "export", "app/", code=0).out.split("\n")
-                if line)
+    export = lab.ctl("kv", "export", "app/", "--drop-ttl", code=0).out
+    return dict(line.split("\t") for line in export.splitlines())
 
 
 def plan(lab, *arguments):
