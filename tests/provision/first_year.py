@@ -111,7 +111,6 @@ def create_bystanders(admin, colleague, server):
     colleague.follow(REMOTE, "context set", {" bob@.*": " bob@node1"})
 
     admin.follow(BACKUPS, "lab up", options="--nodes 1")
-    admin.follow(BACKUPS, "backups restore far:cairn --context lab")
     expect("CAIRN-0530" in admin.run("cairnctl kv del --prefix orders/ --yes", code=2).stderr,
            "the forgotten lab makes the target ambiguous")
     admin.context, colleague.context = "cairn", "prod"
