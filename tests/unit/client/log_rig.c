@@ -52,6 +52,38 @@ static bool is_lost(struct process *p, const uint8_t *payload, uint32_t bytes)
 	return lost;
 }
 
+/* Replies in the node's place. The client retransmits any other request in the datagram. */
+static bool refuse_head(struct process *p, uint8_t node, const uint8_t *payload, uint32_t bytes)
+{
+	struct wire_message m, result = { .type = WIRE_RESULT, .status = STATUS_NO_SPACE };
+	uint8_t reply[FRAME_PAYLOAD_MAX];
+	const uint32_t reply_bytes = WIRE_HEADER_BYTES + wire_message_bytes(&result);
+	struct wire_header h;
+
+	for (uint32_t at = WIRE_HEADER_BYTES; at < bytes;) {
+		char name[CLOG_NAME_BYTES];
+		struct clog_key key;
+
+		assert_int_equal(wire_message_decode(payload, bytes, WIRE_REQUEST, &at, &m),
+				 WIRE_OK);
+		if (m.type != WIRE_CAS ||
+		    !clog_key_parse((struct cairn_bytes) { m.key, m.key_bytes }, name, &key) ||
+		    key.kind != CLOG_KEY_HEAD)
+			continue;
+		assert_int_equal(wire_header_decode(payload, bytes, &h), WIRE_OK);
+		h.kind = WIRE_REPLY;
+		h.from = node;
+		h.to = WIRE_NODE_CLIENT;
+		result.id = m.id;
+		wire_header_encode(reply, &h);
+		wire_message_encode(reply + WIRE_HEADER_BYTES, &result);
+		wire_seal(reply, reply_bytes);
+		client_core_input(p->core, node, reply, reply_bytes, rig.now_ns);
+		return true;
+	}
+	return false;
+}
+
 static void on_event(struct process *p, const struct cairn_log_event *e)
 {
 	size_t used = strlen(p->text);
@@ -102,6 +134,8 @@ static void run(struct process *p)
 		struct netdev_buf buf = { .data = data };
 
 		if (is_lost(p, data + FRAME_HEADERS_BYTES, bytes))
+			continue;
+		if (p->head_lacks_space && refuse_head(p, node, data + FRAME_HEADERS_BYTES, bytes))
 			continue;
 		buf.bytes = frame_udp_finish(data, bytes, &sender, &to);
 		rig_deliver(&rig.node[node].net, &buf);

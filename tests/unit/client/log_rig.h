@@ -22,7 +22,8 @@ struct process {
 	uint32_t spared; /* but not this many different keys of that kind */
 	uint64_t spared_numbers[8];
 	uint32_t spared_count;
-	char text[4096]; /* the short records that were delivered, each followed by a space */
+	bool head_lacks_space; /* the rig answers the client's updates of the head with NO_SPACE */
+	char text[4096];       /* the short records that were delivered, each followed by a space */
 	uint64_t records, record_bytes, snapshot_bytes, synced;
 	uint32_t record_crc, snapshot_crc;
 	struct cairn_log_event start;

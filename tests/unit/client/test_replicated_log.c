@@ -491,10 +491,8 @@ static void claim_trim_and_delete_work_in_a_full_store(void **state)
 	AWAIT(log_rig_keys(CLOG_KEY_ENTRY) + log_rig_keys(CLOG_KEY_HEAD) == 0);
 }
 
-static void a_trim_needs_no_reserve(void **state)
+static void leave_an_untrimmed_log(void)
 {
-	(void)state;
-	log_rig_resize(4u << 20, 64); /* too small for a reserve of keys */
 	log_rig_take_over(a);
 	log_rig_open(b, pinning, CLOG_FOR_APPLICATION);
 	AWAIT(status(b).pinned);
@@ -502,9 +500,35 @@ static void a_trim_needs_no_reserve(void **state)
 	log_rig_commit(a, "one");
 	log_rig_snapshot(a, 1);
 	AWAIT(clog_release(a->log, NULL) == CAIRN_OK && !status(a).trimming);
+}
+
+static void a_trim_needs_no_reserve(void **state)
+{
+	(void)state;
+	log_rig_resize(4u << 20, 64); /* too small for a reserve of keys */
+	leave_an_untrimmed_log();
 	log_rig_fill_store();
 	log_rig_run(50 * MS);
 	log_rig_open(c, nowhere, CLOG_FOR_APPLICATION);
+	AWAIT(clog_trim(c->log, CAIRN_LOG_IGNORE_PINS) == CAIRN_OK);
+	assert_int_equal(status(c).error, CAIRN_OK);
+	assert_int_equal(status(c).trimmed, 3);
+}
+
+static void a_trim_reports_no_space_while_the_head_is_refused(void **state)
+{
+	(void)state;
+	leave_an_untrimmed_log();
+	log_rig_open(c, nowhere, CLOG_FOR_APPLICATION);
+	c->head_lacks_space = true;
+	assert_int_equal(clog_trim(c->log, CAIRN_LOG_IGNORE_PINS), CAIRN_BUSY);
+	AWAIT(c->log->trim.sweep);
+	assert_int_equal(status(c).error, CAIRN_OK); /* the first sweep may free the space */
+	AWAIT(status(c).error == CAIRN_NO_SPACE);
+	/* cairnctl gives up only if the error persists. */
+	for (uint64_t end_ns = rig.now_ns + 100 * MS; rig.now_ns < end_ns; log_rig_turn())
+		assert_int_equal(status(c).error, CAIRN_NO_SPACE);
+	c->head_lacks_space = false;
 	AWAIT(clog_trim(c->log, CAIRN_LOG_IGNORE_PINS) == CAIRN_OK);
 	assert_int_equal(status(c).error, CAIRN_OK);
 	assert_int_equal(status(c).trimmed, 3);
@@ -955,6 +979,7 @@ int main(int argc, char **argv)
 		CASE(any_number_of_writers_can_follow_each_other),
 		CASE(claim_trim_and_delete_work_in_a_full_store),
 		CASE(a_trim_needs_no_reserve),
+		CASE(a_trim_reports_no_space_while_the_head_is_refused),
 		CASE(abandoned_snapshots_are_deleted),
 		CASE(the_next_writer_finishes_an_interrupted_trim),
 		CASE(a_writer_deletes_what_it_wrote_after_the_deletion),

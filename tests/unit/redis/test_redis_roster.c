@@ -65,11 +65,10 @@ static void shorten_empty_batches(void)
 }
 
 /* Delay each of a publisher's operations in turn, until the readers' empty batch has expired. */
-static void test_an_acknowledged_message_arrives(void **state)
+static void delay_each_operation(bool is_contended)
 {
 	uint32_t unknown = 0;
 
-	(void)state;
 	rig->gateway[0].queues.timeout_ns = 20000 * NSEC_PER_MSEC;
 	talk(&b, "subscribe news", "*3");
 	for (uint32_t steps = 0; steps < 20 && unknown < 2; steps++) {
@@ -77,6 +76,8 @@ static void test_an_acknowledged_message_arrives(void **state)
 		/* After -UNKNOWN, the previous message may have arrived too. */
 		if (unknown == 0 || text_equal(rig_await(&b), text_of(LATE)))
 			hears(&b, "*3 $7 message $4 news $6 before");
+		if (is_contended)
+			rig->gateway[0].pubsub.bus.send.contended_ns = UINT64_MAX;
 		say(&a, "publish news late");
 		for (uint32_t i = 0; i < steps; i++)
 			rig_step(rig);
@@ -92,6 +93,19 @@ static void test_an_acknowledged_message_arrives(void **state)
 			hears(&b, "*3 $7 message $4 news $4 late");
 	}
 	assert_int_equal(unknown, 2);
+}
+
+static void test_an_acknowledged_message_arrives(void **state)
+{
+	(void)state;
+	delay_each_operation(false);
+}
+
+/* After a race, a publisher increments the counter first, so readers can pass its number. */
+static void test_an_acknowledged_message_arrives_after_a_race(void **state)
+{
+	(void)state;
+	delay_each_operation(true);
 }
 
 static void test_messages_precede_the_unsubscription(void **state)
@@ -615,6 +629,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		TEST(test_an_acknowledged_message_arrives),
+		TEST(test_an_acknowledged_message_arrives_after_a_race),
 		TEST(test_messages_precede_the_unsubscription),
 		TEST(test_subscribing_ignores_the_older_subscriptions),
 		TEST(test_a_channel_is_revoked_while_subscribe_waits),

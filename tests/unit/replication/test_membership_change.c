@@ -203,8 +203,8 @@ static void newcomers_ask_for_nobody(void **state)
 	rig_run(r, SECOND);
 	assert_false(r->node[0].view.read_only);
 	assert_int_equal(rig_newest(r)->copies_min, 2);
+	/* Node 2 still counts while it is down, so the cluster has four data nodes. */
 	rig_start(r, 1);
-	rig_start(r, 2);
 	assert_true(rig_until(r, copies_are, 3, 3 * SECOND));
 	rig_destroy(r);
 }
