@@ -33,6 +33,7 @@
 static struct client_core *core;
 static uint8_t value[LARGEST], read_buffer[LARGEST];
 static struct client_completion done;
+static uint8_t stalled; /* bitmap of the nodes that receive nothing from the client */
 
 static void take(uint8_t from, const uint8_t *payload, uint32_t bytes)
 {
@@ -50,6 +51,8 @@ static void send_all(void)
 		struct frame_addr to = rig_addr(server, shard);
 		struct netdev_buf buf = { .data = data };
 
+		if (stalled >> server & 1)
+			continue;
 		buf.bytes = frame_udp_finish(data, bytes, &rig_client, &to);
 		rig_deliver(&rig.node[server].net, &buf);
 	}
@@ -697,17 +700,97 @@ static void fill_logs(uint32_t bytes)
 	}
 }
 
-/* However large the values are, the members' data always fits a new disk. */
-static void full_logs_fit_a_new_disk(void **state)
+static struct client_op large_put_at(uint8_t server, const char *key)
 {
+	struct client_op op = op_of(WIRE_PUT, key);
+
+	op.server = server;
+	op.any = false;
+	op.body = value;
+	op.body_bytes = LARGEST / 2;
+	return op;
+}
+
+/* Writes values one after another through node 0, until it has accepted `count` or refuses one. */
+static void put_in_sequence(char first_key, uint32_t count)
+{
+	for (uint32_t i = 0; i < count; i++) {
+		const char key[] = { (char)(first_key + i), '\0' };
+		const struct client_op op = large_put_at(0, key);
+
+		if (run(&op)->status == STATUS_NO_SPACE)
+			return;
+		assert_int_equal(done.status, STATUS_OK);
+		rig_turn(10000000);
+	}
+}
+
+static void expect_to_fit_a_new_disk(void)
+{
+	const struct log *log = &rig.node[0].worker->log;
 	struct view v = { .epoch = 2, .members = 3 };
 
-	begin_ops(3, *state ? ENGINE_RAFT : ENGINE_HERMES, 32, 1, OPS);
-	fill_logs(LARGEST / 2);
+	rig_turn(10000000);
+	assert_in_range(log_live(log), log_usable(log) * 3 / 4, log_usable(log));
 	rig_stop(2);
 	rig_format(2, 1, RIG_DISK_BYTES);
 	exclude_node_2(&v);
 	rejoin_node_2(&v);
+}
+
+/*
+ * However large the values are, the members' data always fits a new disk. The logs hold seven
+ * values, and the number that is stored beforehand decides which uploads compete for the last one.
+ */
+static void full_logs_fit_a_new_disk(void **state)
+{
+	for (uint32_t stored = 0; stored < 7; stored++) {
+		begin_ops(3, *state ? ENGINE_RAFT : ENGINE_HERMES, 32, 1, OPS);
+		put_in_sequence('A', stored);
+		fill_logs(LARGEST / 2);
+		expect_to_fit_a_new_disk();
+		end();
+	}
+}
+
+/* Without space for a value from every node, a value must fit below the level of refusal. */
+static void last_value_fits_the_quota(void **state)
+{
+	const struct log *log;
+
+	begin_ops(3, *state ? ENGINE_RAFT : ENGINE_HERMES, 32, 1, OPS);
+	put_in_sequence('A', 8);
+	assert_int_equal(done.status, STATUS_NO_SPACE);
+	log = &rig.node[0].worker->log;
+	assert_in_range(log_refuses_above(log_usable(log)), log_live(log),
+			log_live(log) + body_log_bytes(LARGEST / 2));
+	end();
+}
+
+/* Two nodes have admitted an upload each, and the third fills the logs before those complete. */
+static void slow_uploads_do_not_overfill_the_logs(void **state)
+{
+	const struct client_op slow[] = { large_put_at(1, "one"), large_put_at(2, "two") };
+
+	begin_ops(3, *state ? ENGINE_RAFT : ENGINE_HERMES, 32, 1, OPS);
+	put_in_sequence('A', 4);
+	for (uint8_t n = 1; n < 3; n++) {
+		assert_int_equal(client_core_submit(core, &slow[n - 1], rig.now_ns), STATUS_OK);
+		while (rig.node[n].worker->shards.upload_bytes == 0)
+			assert_false(turn());
+		stalled |= (uint8_t)(1u << n);
+	}
+	put_in_sequence('a', 7);
+	stalled = 0;
+	/* One upload yields, so neither waits for its offer to time out. */
+	for (uint32_t ended = 0, turns = 0; ended < ARRAY_LEN(slow); turns++) {
+		assert_in_range(turns, 0, 5000);
+		if (!turn())
+			continue;
+		ended++;
+		assert_true(done.status == STATUS_OK || done.status == STATUS_NO_SPACE);
+	}
+	expect_to_fit_a_new_disk();
 	end();
 }
 
@@ -992,6 +1075,10 @@ int main(void)
 		cmocka_unit_test(snapshot_refers_to_freed_body),
 		cmocka_unit_test(full_logs_fit_a_new_disk),
 		cmocka_unit_test_prestate(full_logs_fit_a_new_disk, &raft),
+		cmocka_unit_test(last_value_fits_the_quota),
+		cmocka_unit_test_prestate(last_value_fits_the_quota, &raft),
+		cmocka_unit_test(slow_uploads_do_not_overfill_the_logs),
+		cmocka_unit_test_prestate(slow_uploads_do_not_overfill_the_logs, &raft),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
