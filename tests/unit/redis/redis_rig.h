@@ -27,12 +27,14 @@ struct backend {
 	struct buffer watched;
 	uint64_t watched_version; /* as last reported; 0 for an absent key */
 	uint64_t shared_cache_bytes;
+	uint64_t direct_barrier; /* that the latest direct read had to follow */
 	/* For tests to set. */
 	bool refuses_watch, delays_watch;
 	bool is_cut_off;
 	bool clock_may_stop;
 	bool is_paused; /* the gateway does not run, and its clock stands still */
 	uint64_t lag_ns;
+	uint64_t ended_barrier;
 	uint32_t thread;		   /* takes effect with rig_restart() */
 	uint64_t delay_ns, large_delay_ns; /* of all operations, and of large ones unless urgent */
 };

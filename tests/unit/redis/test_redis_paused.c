@@ -90,6 +90,19 @@ static void refuse_flushed_script(void)
 	talk(&paused, "evalsha " SHA " 0", "-NOSCRIPT");
 }
 
+/* The barrier of the ACL check does not suffice, because an ordinary read can pass that check. */
+static void direct_read_follows_a_barrier_after_its_input(void **state)
+{
+	struct backend *b = &rig->backend[1];
+
+	(void)state;
+	rig->direct_percent = 100;
+	talk(&paused, "set k 1;get k", "+OK;$1 1");
+	b->ended_barrier++;
+	talk(&paused, "get k", "$1 1");
+	assert_int_equal(b->direct_barrier, b->ended_barrier + 1);
+}
+
 static void script_flush_applies_after_a_pause(void **state)
 {
 	(void)state;
@@ -194,6 +207,7 @@ int main(void)
 		CASE(revocation_applies_after_a_pause),
 		CASE(revocation_applies_with_direct_reads),
 		CASE(direct_check_needs_no_request),
+		CASE(direct_read_follows_a_barrier_after_its_input),
 		CASE(script_flush_applies_after_a_pause),
 		CASE(script_flush_applies_with_direct_reads),
 		CASE(cached_script_needs_no_request),
