@@ -100,6 +100,7 @@ def newer_snapshot(lab, database):
     lab.set_hosted(2, server=lab.program("redis"))
     until(lambda: "CAIRN-0182" in (p := database.problem(2)) and "snapshot" in p, 120,
           "the older server reports that it cannot load the snapshot")
+    until(lambda: "Wrong signature" in database.problem(2), 60, "the report gives the reason")
     lab.set_hosted(2, server=lab.program("valkey"))
     database.expect_equal_servers()
 

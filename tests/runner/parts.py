@@ -208,7 +208,8 @@ PARTS = {
     "hosted-queues": Part("five job queues through failures of a hosted database",
                           "lab network redis queues", root=True, before=valkey),
     "hosted-suite": Part("Redis's tests through a hosted database", "lab network redis", root=True),
-    "upgrade": Part("rolling upgrades and Debian packages", "lab network package", root=True),
+    "upgrade": Part("rolling upgrades and Debian packages", "lab network package", root=True,
+                    before=valkey),
     "provision": Part(
         "Getting started; the RPM and the archive; a cluster's first year, with a restore",
         "lab network package portable repositories backups", root=True),

@@ -5,6 +5,8 @@ their data, and the cluster reaches the current version.
 
 stored_clusters.py BUILD_DIR_OF_RELEASE --write RELEASE stores the fixture of that release: the
 files of three nodes after a crash, with each kind of data that the release could store."""
+import os
+import shutil
 import struct
 import sys
 from pathlib import Path
@@ -243,6 +245,10 @@ def test(build, args):
             lab.env["CAIRN_BACKUP_KEY"] = str(lab.file("backup.key"))
             write(lab, args[1])
         return
+    # Valkey 9 wrote the snapshots of several fixtures, and no Redis can load those.
+    os.environ["PATH"] = f"{Path(build).resolve().parent}/peers/current:{os.environ['PATH']}"
+    expect(shutil.which("valkey-server"),
+           "valkey-server is not installed; run: ./quickstart test --part upgrade")
     for release in args or RELEASES:
         check(build, release)
 

@@ -199,6 +199,9 @@ static bool is_news(struct text *line)
 		"Diskless rdb transfer",
 		"Background RDB transfer",
 		"Received SIGUSR1",
+		/* These follow the line that gives the reason for a failed load. */
+		"Failed trying to load the",
+		"Error condition on socket for SYNC",
 	};
 	const uint8_t *mark = memmem(line->data, line->bytes, " # ", 3);
 
