@@ -13,6 +13,7 @@
 
 #define WAIT_NS	  600000000000ull
 #define HINT_MS	  2000u /* a new node not heard for so long may not have been started */
+#define REPEAT_MS 1000u /* doubles with each repetition, as an attempt can interrupt service */
 #define NAME_TEXT 64u
 
 /* A node that is asked may know only what was before the command: a newer state must say so. */
@@ -114,9 +115,21 @@ static bool look_once(const json_t *sockets, struct change_goal *goal, char last
 	return *ret_ended != ENDED_NOT;
 }
 
+static int repeat_command(const struct ctl_call *call, const char *arguments)
+{
+	const struct node_status *answer;
+	int rc = ask_cluster(call, &answer);
+
+	if (rc)
+		return rc;
+	rc = ask_command(call, answer, arguments);
+	node_status_unref(answer);
+	return rc;
+}
+
 int change_await(const struct ctl_call *call, struct change_goal *goal)
 {
-	uint64_t patience_ns = WAIT_NS, started = clock_now_ms();
+	uint64_t patience_ns = WAIT_NS, started = clock_now_ms(), repeat_ms = REPEAT_MS;
 	enum ended ended = ENDED_NOT;
 	char last[NAME_TEXT] = "";
 	json_t *sockets;
@@ -130,9 +143,17 @@ int change_await(const struct ctl_call *call, struct change_goal *goal)
 	struct waiter waiter = waiter_until(started + patience_ns / 1000000, WAITER_BACKOFF);
 
 	goal->hint_ms = started + HINT_MS;
-	while (!look_once(sockets, goal, last, &ended) && waiter_pause(&waiter))
-		continue;
+	while (!rc && !look_once(sockets, goal, last, &ended)) {
+		if (goal->repeat && clock_now_ms() - started >= repeat_ms) {
+			rc = repeat_command(call, goal->repeat);
+			repeat_ms = 2 * (clock_now_ms() - started);
+		}
+		if (!waiter_pause(&waiter))
+			break;
+	}
 	json_decref(sockets);
+	if (rc)
+		return rc;
 	if (ended == ENDED_DONE)
 		return CTL_EXIT_OK;
 	if (ended == ENDED_TOO_SMALL)
@@ -144,9 +165,9 @@ int change_await(const struct ctl_call *call, struct change_goal *goal)
 				   "cancelled it before it completed",
 				   (unsigned)goal->node);
 	return output_fail(CTL_EXIT_FAILED, "CAIRN-0605", "cairnctl status; cairnctl events",
-			   "the change was committed but is not complete after %" PRIu64
-			   " ms; it continues in the background",
-			   clock_now_ms() - started);
+			   "the change was committed but is not complete after %" PRIu64 " ms%s",
+			   clock_now_ms() - started,
+			   goal->repeat ? "" : "; it continues in the background");
 }
 
 const char *change_done_text(const char *done)

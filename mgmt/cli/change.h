@@ -34,6 +34,8 @@ struct change_goal {
 	bool (*reached)(const struct change_goal *goal, const struct node_status *answer);
 	/* true: this member is still to come there; NULL: no other command takes it back. */
 	bool (*wanted)(const struct member_status *member);
+	/* The arguments of a command that the cluster may abandon and that can be repeated; NULL */
+	const char *repeat;
 	bool needs_data;  /* fail as soon as the node is reported to be too small for the data */
 	const char *hint; /* printed when the node is not heard for a while; NULL */
 	bool alive;	  /* the node was a member that was heard, before */

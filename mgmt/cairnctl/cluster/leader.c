@@ -72,6 +72,7 @@ int leader_transfer(const struct ctl_call *call)
 		return rc;
 	struct change_goal goal = { .node = NODES_MAX,
 				    .reached = leads,
+				    .repeat = arguments, /* a node that has just started declines */
 				    .other = min_u64(answer->cluster.leader, NODES_MAX) };
 	member = text ? members_find(answer, text) : NULL;
 	if (text && !member)
