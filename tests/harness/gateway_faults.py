@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Injects faults into a lab of three nodes while Redis clients run."""
+import contextlib
 import os
 import signal
 
@@ -31,7 +32,8 @@ def inject(lab, load, fault, node):
     elif fault != "all":
         load.goes_on(f"during '{fault}'")
     if fault == "stopped":
-        os.kill(pid, signal.SIGCONT)
+        with contextlib.suppress(ProcessLookupError):  # cairnd kills a gateway that stays silent
+            os.kill(pid, signal.SIGCONT)
     lab.ctl("lab", "partition", "off", code=0)
     lab.ctl("lab", "fault", "off", code=0)
     lab.ctl("lab", "start", code=0)
