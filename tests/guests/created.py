@@ -282,7 +282,7 @@ def upgrade(c):
 def extend(c, verb, machine):
     c.start(machine)
     c.await_ssh(machine)
-    done = c.desk(f"cairnctl cluster {verb} cairn@{c.management(machine)} --device bypass")
+    done = c.desk(f"cairnctl node {verb} cairn@{c.management(machine)} --device bypass")
     note(done.stderr + done.stdout)
     until(lambda: greeting_by_redis(c, machine) == "hello\n", BOOT_SECS, "the new gateway")
 
