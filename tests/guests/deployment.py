@@ -202,6 +202,8 @@ def update(build, images):
         run("cp", f"{images}/cairn-amd64.efi", new)
         break_system(new, broken)
         run(SCRIPTS / "sign.sh", secret, new)
+        # Release 0.7.0 accepts only a path in this setting.
+        a.make_stick(0, {"node.toml": a.configuration(0).replace('keys = "none"\n', "")})
         a.guest.start()
         a.serving(BOOT_SECS)
         a.write_records()
