@@ -71,8 +71,8 @@ def databases(lab):
                              "--count", 100, "-o", "json", code=0)
         while not traced.done():
             c.many([("select", 3), ("set", "n", 1), ("select", 4), ("set", "n", 1)])
-    seen = {request["key"] for request in traced.result().json()["requests"]}
-    expect(seen == {".redis/3/n"}, seen)
+    seen = {(r["database"], r["key"]) for r in traced.result().json()["requests"]}
+    expect(seen == {("3", "n")}, seen)
 
 
 def public(lab):
