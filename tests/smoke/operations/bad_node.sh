@@ -43,6 +43,7 @@ settings() {
 		runtime = "$work/$name-run"
 		[cluster]
 		id = "bad1"
+		keys = "none"
 		shards = 2
 		[memory]
 		keys_max = 1024
@@ -79,7 +80,7 @@ expect "unknown option" 2 usage "$bin/cairnd" --colour
 settings key 's/^device/devise/'
 expect "unknown key" 2 'key.toml:12:1: unknown setting "devise" in \[net\] \[CAIRN-0003\]' \
 	"$bin/cairnd" -c "$work/key.toml" -n
-expect "suggestion" 2 'did you mean "device"?' "$bin/cairn-dataplane" -c "$work/key.toml"
+expect "suggestion" 2 'did you mean \\"device\\"?' "$bin/cairn-dataplane" -c "$work/key.toml"
 head -c 4096 /dev/urandom >"$work/noise.toml"
 expect "noise" 2 'CAIRN-000[0-9]' "$bin/cairnd" -c "$work/noise.toml" -n
 
