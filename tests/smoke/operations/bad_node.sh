@@ -78,7 +78,7 @@ expect "a folder" 2 CAIRN-0001 "$bin/cairnd" -c "$work" --check
 expect "no options" 2 usage "$bin/cairnd"
 expect "unknown option" 2 usage "$bin/cairnd" --colour
 settings key 's/^device/devise/'
-expect "unknown key" 2 'key.toml:12:1: unknown setting "devise" in \[net\] \[CAIRN-0003\]' \
+expect "unknown key" 2 'key.toml:13:1: unknown setting "devise" in \[net\] \[CAIRN-0003\]' \
 	"$bin/cairnd" -c "$work/key.toml" -n
 expect "suggestion" 2 'did you mean \\"device\\"?' "$bin/cairn-dataplane" -c "$work/key.toml"
 head -c 4096 /dev/urandom >"$work/noise.toml"
