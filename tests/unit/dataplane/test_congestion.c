@@ -252,12 +252,14 @@ static void a_client_that_polls_rarely_keeps_its_window(void **state)
 static void a_client_sees_a_queue_despite_sparse_responses(void **state)
 {
 	struct flood_client *c = begin(flood_engine(state), 50 * MS);
+	const uint32_t writes = 300;
 	uint32_t least = UINT32_MAX;
 
-	flood_start(c, FLOOD_PUT, 300, 1);
-	while (!flood_is_done(c)) {
+	flood_start(c, FLOOD_PUT, writes, writes);
+	while (c->ended < writes) {
 		clients[0].delay_ns = 100 * MS - (rig.now_ns - c->began_ns) % (100 * MS);
-		c->window = (uint32_t)((rig.now_ns - c->began_ns) / MS) + 1 - c->ended;
+		/* One write per millisecond, whenever the responses arrive. */
+		c->count = min_u32(writes, (uint32_t)((rig.now_ns - c->began_ns) / MS) + 1);
 		c->has_input = true;
 		flood_turn();
 		least = congestion_limit(c->core->paths.window, least);
