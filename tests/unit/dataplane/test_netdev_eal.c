@@ -66,11 +66,17 @@ static void e810_may_use_safe_mode(void **state)
 	assert_string_equal(told(0x8086, 0x159b), ADDRESS ",safe-mode-support=1"); /* E810-XXV */
 }
 
+static void x710_shares_its_card(void **state)
+{
+	(void)state;
+	assert_string_equal(told(0x8086, 0x1572), ADDRESS ",support-multi-driver=1");
+}
+
 /* A driver may refuse an argument that it does not know. */
 static void other_cards_are_told_nothing(void **state)
 {
 	(void)state;
-	assert_string_equal(told(0x8086, 0x1572), ADDRESS); /* X710 */
+	assert_string_equal(told(0x8086, 0x10fb), ADDRESS); /* 82599 */
 	assert_string_equal(told(0x8086, 0x1889), ADDRESS); /* a virtual function of an E810 */
 	assert_string_equal(told(0x1234, 0x1592), ADDRESS); /* its number, of another vendor */
 }
@@ -107,6 +113,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(e810_may_use_safe_mode),
+		cmocka_unit_test(x710_shares_its_card),
 		cmocka_unit_test(other_cards_are_told_nothing),
 		cmocka_unit_test(hyperv_needs_physical_addresses),
 	};
