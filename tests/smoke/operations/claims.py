@@ -35,11 +35,14 @@ def follow(lab, pattern, *options):
 
 def expect_no_writes(lab, error):
     """The command line, the status page's data and the metrics agree with a client."""
+    def page_reports_outage():
+        status = json.loads(lab.ctl("api", "/v1/overview", *lab.socket(0), code=0).out)["status"]
+        return status["cluster"]["state"] == "NO_QUORUM" and not status["healthy"]
+
     lab.await_health("NO_QUORUM", 1, error)
     until(lambda: 'cairn_cluster_state{state="NO_QUORUM"} 1' in
           lab.ctl("metrics", *lab.socket(0)).out, 30, "the metric reports the outage")
-    overview = json.loads(lab.ctl("api", "/v1/overview", *lab.socket(0), code=0).out)["status"]
-    expect(overview["cluster"]["state"] == "NO_QUORUM" and not overview["healthy"], overview)
+    until(page_reports_outage, 30, "the status page's data reports the outage")
     expect(not can_write(lab), "writes fail")
 
 
