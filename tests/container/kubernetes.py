@@ -282,7 +282,8 @@ def update_and_rollback(_cluster, load):
 
 def delete_pods(_cluster, _load):
     before = set(addresses().values())
-    run("kubectl", "delete", "pods", "-l", "app.kubernetes.io/name=cairn", "--now")
+    # kubectl can wait forever for a pod that has already been recreated under the same name.
+    run("kubectl", "delete", "pods", "-l", "app.kubernetes.io/name=cairn", "--now", "--wait=false")
     poll(lambda: len(set(addresses().values()) - before - {None}) == 3, 120, "new addresses")
 
 
