@@ -322,7 +322,7 @@ static void finish(struct sequencer *q)
 		if (!r->is_granted && r->head.hold != 0)
 			holds_free(q, r->head.hold);
 		if (r->status == STATUS_OK && r->head.mode == PROGRAM_RUN) {
-			q->base->extra.txn_commits++;
+			q->base->extra.txn_commits += r->has_written;
 			queue_remove(q, r);
 		} else if (!r->is_granted) {
 			(void)queue_answer(q, r, r->status, true);

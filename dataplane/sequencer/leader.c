@@ -246,6 +246,7 @@ enum status leader_run_request(struct sequencer *q, struct request *r)
 		return holds_grant(q, r) ? STATUS_OK : STATUS_WAIT;
 	}
 	verdict = batch_run(&q->buffers->batch, &program, &r->engine.summary);
+	r->has_written = q->buffers->batch.write_count != 0;
 	if (verdict == BATCH_RAN)
 		return STATUS_OK;
 	return verdict == BATCH_LATER ? STATUS_WAIT : PROGRAM_DECLINED;
@@ -372,7 +373,7 @@ static void answer(struct sequencer *q)
 			holds_free(q, r->head.hold);
 		if (!queue_answer(q, r, r->status, true))
 			return;
-		q->base->extra.txn_commits += has_run(r);
+		q->base->extra.txn_commits += has_run(r) && r->has_written;
 		l->requests[i] = NULL;
 	}
 	transmit_early(q);

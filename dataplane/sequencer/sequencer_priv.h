@@ -88,6 +88,7 @@ struct request {
 	struct program_head head;
 	uint32_t first_use; /* of its keys, in leader.uses */
 	enum status status; /* its response; STATUS_WAIT leaves it in the queue */
+	bool has_written;   /* valid if the program has run */
 
 	uint32_t crc;
 	struct pieces pieces;

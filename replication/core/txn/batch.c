@@ -236,7 +236,7 @@ static enum status change(struct run *run, const struct program_statement *s,
 	v->blob = blob;
 	v->value_bytes = result.value.bytes;
 	v->flags = result.value.flags;
-	v->version = run->version + run->write_count;
+	v->version = run->version + (b->limits.logs_writes ? run->write_count : 0);
 	v->ttl_ms = s->kind == PROGRAM_DELETE ? 0 : ttl_after(b, s, v->ttl_ms);
 	if (s->kind != PROGRAM_TOUCH)
 		v->body = edit.value.flags != 0 ? s->value : NULL;
@@ -292,7 +292,7 @@ static bool execute(struct run *run, const struct program_head *head, const uint
 			run->write_count = 0;
 			break;
 		}
-		run->write_count += run->batch->limits.logs_writes && s.kind != PROGRAM_GET;
+		run->write_count += s.kind != PROGRAM_GET;
 	}
 	return holds;
 }

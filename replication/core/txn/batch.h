@@ -66,7 +66,7 @@ struct batch {
 	struct batch_key *keys;
 	uint32_t key_count, program_count, result_count;
 	uint32_t record_bytes, scratch_bytes, result_bytes;
-	uint32_t write_count; /* statements of the last program, if limits.logs_writes */
+	uint32_t write_count; /* write statements that the last program has run */
 	bool writes;
 	struct batch_value values[SEQUENCE_PARTS_MAX], saved[PROGRAM_KEYS_MAX];
 	uint8_t results[SEQUENCE_REQUESTS_MAX *

@@ -2,6 +2,7 @@
 #include "tests/unit/txn/sequencer_rig.h"
 
 #include "dataplane/client/core/core_priv.h"
+#include "dataplane/worker_priv.h"
 
 #define OPS_MAX 64u
 
@@ -95,4 +96,15 @@ bool sequencer_rig_has_message(const struct netdev_buf *buf, uint16_t shard, enu
 		if (m.type == type)
 			return true;
 	return false;
+}
+
+uint64_t sequencer_rig_commits(void)
+{
+	uint64_t count = 0;
+
+	for (uint64_t end_ns = rig.now_ns + 50 * MS; rig.now_ns < end_ns;)
+		sequencer_rig_turn();
+	for (uint32_t i = 0; i < rig.count * WORKERS; i++)
+		count += rig.node[i / WORKERS].worker[i % WORKERS]->base.extra.txn_commits;
+	return count;
 }

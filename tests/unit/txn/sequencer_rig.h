@@ -32,4 +32,7 @@ const struct entry *sequencer_rig_entry(uint8_t node, const void *key, uint16_t 
 /* Returns whether a frame between nodes holds a message of this type for this shard. */
 bool sequencer_rig_has_message(const struct netdev_buf *buf, uint16_t shard, enum wire_type type);
 
+/* Lets pending commits finish, and returns the sum of cairn_txn_commits_total. */
+uint64_t sequencer_rig_commits(void);
+
 #endif

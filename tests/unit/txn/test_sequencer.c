@@ -631,6 +631,25 @@ static void a_node_with_a_corrupt_record_leaves_the_view(void **state)
 	assert_true(replica_status(worker_replica(w, 0)).retired);
 }
 
+/* ---- metrics --------------------------------------------------------------------------------- */
+
+static void a_failed_transaction_is_not_a_commit(void **state)
+{
+	const struct cairn_txn_op text = { .kind = CAIRN_TXN_PUT,
+					   .key = { C, 1 },
+					   .value = { "x", 1 } };
+	const uint64_t before = sequencer_rig_commits();
+
+	(void)state;
+	begin(0, add(A), text, 0);
+	finish();
+	assert_int_equal(sequencer_rig_commits() - before, 1);
+	begin(0, add(A), add(C), 0);
+	finish();
+	assert_int_equal(results[0].status, CAIRN_NOT_A_NUMBER);
+	assert_int_equal(sequencer_rig_commits() - before, 1);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -651,6 +670,7 @@ int main(void)
 		TEST(a_tombstone_stays_until_the_record_is_replaced),
 		TEST(a_backup_pauses_the_sequencer_from_any_worker),
 		TEST(large_values_need_no_locks),
+		TEST(a_failed_transaction_is_not_a_commit),
 		TEST(a_stalled_worker_does_not_keep_other_keys_fenced),
 		TEST(a_shadow_validates_the_parts_of_a_new_record),
 		TEST(a_copied_record_restarts_the_walk_once),

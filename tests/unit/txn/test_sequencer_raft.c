@@ -479,31 +479,38 @@ static void use_slow_timers(void)
 	client.core->config.failover_ns = 100 * MS;
 }
 
-static uint64_t commits(void)
-{
-	uint64_t count = 0;
-
-	run_for(50 * MS);
-	for (uint32_t i = 0; i < rig.count * WORKERS; i++)
-		count += rig.node[i / WORKERS].worker[i % WORKERS]->base.extra.txn_commits;
-	return count;
-}
-
 static void unrelated_transactions_share_a_commit(void **state)
 {
-	const uint64_t before = commits();
+	const uint64_t before = sequencer_rig_commits();
 
 	(void)state;
 	use_slow_timers();
 	for (uint32_t job = 0; job < JOBS; job++)
 		begin_wide(job, false);
 	finish();
-	assert_int_equal(commits() - before, 2);
+	assert_int_equal(sequencer_rig_commits() - before, 2);
 	for (const struct wide *w = wide; w < wide + JOBS; w++) {
 		assert_int_equal(w->txn.status, STATUS_OK);
 		assert_int_equal(w->keys[1].written.version,
 				 sequencer_rig_entry(first, w->names[1], 4)->version);
 	}
+}
+
+static void a_failed_transaction_is_not_a_commit(void **state)
+{
+	const struct cairn_txn_op text = { .kind = CAIRN_TXN_PUT,
+					   .key = { C, 1 },
+					   .value = { "x", 1 } };
+	const uint64_t before = sequencer_rig_commits();
+
+	(void)state;
+	begin(0, add(A), text);
+	finish();
+	assert_int_equal(sequencer_rig_commits() - before, 1);
+	begin(0, add(A), add(C));
+	finish();
+	assert_int_equal(results[0].status, CAIRN_NOT_A_NUMBER);
+	assert_int_equal(sequencer_rig_commits() - before, 1);
 }
 
 static void a_result_without_versions_precedes_the_unlocks(void **state)
@@ -670,6 +677,7 @@ int main(void)
 		TEST(writes_appear_in_the_topic_of_locks),
 		TEST(waiting_transactions_share_their_locks),
 		TEST(unrelated_transactions_share_a_commit),
+		TEST(a_failed_transaction_is_not_a_commit),
 		TEST(a_result_without_versions_precedes_the_unlocks),
 		TEST(a_locked_key_stops_only_its_own_member),
 		TEST(a_reader_gets_the_real_version),
