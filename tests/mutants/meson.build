@@ -61,7 +61,7 @@ test('model_kills', python, suite: ['mutants', 'long'], timeout: 900, is_paralle
   args: [files('../model/kills.py'), core_model_mutants, files('../model/kills.txt')])
 
 # The unit tests that a mutant table names. mutant_main.c selects the mutant before main() runs.
-mutant_units = ['bundle', 'judge', 'feed', 'replicated_log', 'log_writer',
+mutant_units = ['bundle', 'judge', 'feed', 'replicated_log', 'log_repair', 'log_writer',
   'worker_watch', 'integrity', 'auth', 'auth_worker', 'key_sync',
   'service_overlap', 'worker_reserve', 'txn', 'lease', 'lease_load',
   'backup_catalog', 'backup_years',
@@ -89,7 +89,7 @@ mutant_units = ['bundle', 'judge', 'feed', 'replicated_log', 'log_writer',
   'worker_body', 'worker_bulk', 'worker_fetch', 'worker_spill', 'worker_splice', 'splice',
   'worker_clients', 'worker_life', 'worker_ring', 'worker_wait', 'push',
   'local_reads', 'local_store', 'store_reader', 'salvage_conflicts', 'salvage_sessions',
-  'budget', 'retry', 'client_marks',
+  'budget', 'deadline_outages', 'retry', 'client_marks',
 ]
 backup_rules = files('../../mgmt/backup/destination/catalog.c',
   '../../mgmt/backup/destination/plan.c', '../../mgmt/backup/destination/policy.c')
@@ -103,7 +103,7 @@ mutant_extra_sources = {
   'local_store': files('../../mgmt/redis/server/local_store.c', '../../mgmt/common/liveness.c',
     '../../mgmt/redis/server/value_cache.c', '../../mgmt/redis/data/field_index.c',
     '../../mgmt/redis/resp/table.c'),
-  'replicated_log': files('../../mgmt/kv/log/log_segments.c'),
+  'log_repair': files('../../mgmt/kv/log/log_segments.c'),
   'key_sync': files('../../mgmt/credentials/key_sync.c', '../../mgmt/credentials/key_history.c',
     '../../mgmt/credentials/paxos.c'),
   'netdev_memif': files('../../dataplane/port/netdev_memif.c'),

@@ -16,8 +16,9 @@ BEYOND_THE_LIBRARIES = (*PROSE, "perf/", "mgmt/image/", "mgmt/packaging/", "mgmt
 # These take more than about four seconds of one core. They run in the part "extended", as do the
 # model checkers and the simulator.
 SLOW_TESTS = set("""
-    auth_worker client_lives cluster_kill deadlines fairness flood forged fuzz_config go_module
-    large lease_load log_writer membership membership_clone membership_identity membership_late
+    auth_worker client_lives cluster_kill deadline_outages deadlines fairness flood forged
+    fuzz_config go_module large lease_load log_repair log_writer
+    membership membership_clone membership_identity membership_late
     membership_new_disk membership_rival raft_shard raft_throttle replicated_log salvage
     service_overlap service_pruning service_quota service_rot service_snapshot service_survivors
     service_tombstones smoke_backup_short smoke_bad_input smoke_bindings_short smoke_cluster_raft

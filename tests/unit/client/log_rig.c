@@ -372,3 +372,15 @@ void log_rig_fill_store(void)
 							   .value_bytes = sizeof(value) });
 	assert_int_equal(result, STATUS_NO_SPACE);
 }
+
+void log_rig_expect_stop(struct process *p, enum cairn_log_stop stop)
+{
+	AWAIT(clog_failure(p->log));
+	assert_int_equal(log_rig_status(p).stop, stop);
+}
+
+void log_rig_await_trim(struct process *p)
+{
+	AWAIT(clog_trim(p->log, 0) == CAIRN_OK);
+	log_rig_run(5 * MS); /* for the other replicas */
+}

@@ -50,6 +50,8 @@ void log_rig_open(struct process *p, struct cairn_log_options options, enum clog
 void log_rig_follow(struct process *p);
 void log_rig_take_over(struct process *p);
 struct cairn_log_status log_rig_status(const struct process *p);
+void log_rig_expect_stop(struct process *p, enum cairn_log_stop stop);
+void log_rig_await_trim(struct process *p);
 
 /* log_rig_commit appends the text unless it is NULL, and waits until all records are committed. */
 void log_rig_append(struct process *p, const char *text);

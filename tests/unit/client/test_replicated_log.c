@@ -9,7 +9,6 @@
 
 #include <cmocka.h>
 
-#include "mgmt/kv/log/log_segments.h"
 #include "replication/core/crc.h"
 #include "tests/unit/client/log_rig.h"
 
@@ -26,18 +25,6 @@ static void expect_records(struct process *p, const char *text)
 	AWAIT(p->synced > synced || clog_failure(p->log));
 	assert_int_equal(status(p).stop, CAIRN_LOG_RUNNING);
 	assert_string_equal(p->text, text);
-}
-
-static void expect_stop(struct process *p, enum cairn_log_stop stop)
-{
-	AWAIT(clog_failure(p->log));
-	assert_int_equal(status(p).stop, stop);
-}
-
-static void await_trim(struct process *p)
-{
-	AWAIT(clog_trim(p->log, 0) == CAIRN_OK);
-	log_rig_run(5 * MS); /* for the other replicas */
 }
 
 /* Submits what the process has to do, and pauses it before any request is sent. */
@@ -76,7 +63,7 @@ static void l1_a_fenced_writer_commits_and_confirms_nothing(void **state)
 	pause_after_poll(a);
 	log_rig_run(10 * MS);
 	a->paused = false;
-	expect_stop(a, CAIRN_LOG_FENCED);
+	log_rig_expect_stop(a, CAIRN_LOG_FENCED);
 	assert_int_equal(status(a).committed, 3);
 	assert_true(status(a).confirmed < ticket);
 }
@@ -105,7 +92,7 @@ static void l1_an_earlier_read_of_the_head_commits_nothing(void **state)
 	a->core->owner_done[CLIENT_OWNER_LOG] = read;
 	clog_client_poll(a->client, rig.now_ns);
 	assert_int_equal(status(a).committed, 0);
-	expect_stop(a, CAIRN_LOG_FENCED);
+	log_rig_expect_stop(a, CAIRN_LOG_FENCED);
 }
 
 static void l2_a_late_write_does_not_replace_the_entry_of_a_successor(void **state)
@@ -121,7 +108,7 @@ static void l2_a_late_write_does_not_replace_the_entry_of_a_successor(void **sta
 	log_rig_run(10 * MS);
 	log_rig_follow(c);
 	assert_string_equal(c->text, "one two ");
-	await_trim(b);
+	log_rig_await_trim(b);
 	assert_int_equal(log_rig_keys(CLOG_KEY_ENTRY), 2);
 }
 
@@ -223,11 +210,11 @@ static void l5_a_follower_does_not_mistake_trimmed_entries_for_the_end(void **st
 	b->paused = true;
 	log_rig_commit(a, "one");
 	log_rig_snapshot(a, 100);
-	await_trim(a);
+	log_rig_await_trim(a);
 	assert_int_equal(log_rig_keys(CLOG_KEY_ENTRY), 0);
 	clog_sync(b->log);
 	b->paused = false;
-	expect_stop(b, CAIRN_LOG_TRIMMED);
+	log_rig_expect_stop(b, CAIRN_LOG_TRIMMED);
 	assert_int_equal(b->synced, 1);
 }
 
@@ -260,7 +247,7 @@ static void l6_trimming_stays_below_the_snapshot_which_only_advances(void **stat
 	crc = log_rig_upload(a, 8, 1000); /* inside "three" */
 	AWAIT(clog_snapshot_publish(a->log) == CAIRN_OK);
 	assert_int_equal(clog_snapshot_begin(a->log, 3, 0), CAIRN_BAD_REQUEST);
-	await_trim(a);
+	log_rig_await_trim(a);
 	assert_int_equal(log_rig_keys(CLOG_KEY_ENTRY), 2);
 	log_rig_follow(b);
 	assert_int_equal(b->snapshot_crc, crc);
@@ -280,7 +267,7 @@ static void l7_a_pin_keeps_the_snapshot_that_is_being_loaded(void **state)
 	AWAIT(b->log->reader.stage == STAGE_SNAPSHOT);
 	log_rig_commit(a, "two");
 	log_rig_snapshot(a, 10);
-	await_trim(a);
+	log_rig_await_trim(a);
 	b->reading = true;
 	expect_records(b, "two ");
 	assert_int_equal(b->snapshot_crc, crc);
@@ -299,7 +286,7 @@ static void l7_a_reader_pins_before_it_chooses_its_snapshot(void **state)
 	AWAIT(status(b).known);
 	log_rig_commit(a, "two");
 	log_rig_snapshot(a, 10);
-	await_trim(a);
+	log_rig_await_trim(a);
 	b->loses = CLOG_KEY_OTHER;
 	b->reading = true;
 	expect_records(b, "");
@@ -313,7 +300,7 @@ static void l7_a_sweep_keeps_a_pin_that_precedes_the_log(void **state)
 	AWAIT(b->synced && status(b).pinned);
 	log_rig_run(5 * MS); /* for the other replicas */
 	log_rig_open(c, nowhere, CLOG_FOR_APPLICATION);
-	await_trim(c);
+	log_rig_await_trim(c);
 	AWAIT(clog_delete(c->log) == CAIRN_OK);
 	log_rig_take_over(a);
 	log_rig_commit(a, "one");
@@ -321,7 +308,7 @@ static void l7_a_sweep_keeps_a_pin_that_precedes_the_log(void **state)
 	b->paused = true;
 	log_rig_commit(a, "two");
 	log_rig_snapshot(a, 0);
-	await_trim(a);
+	log_rig_await_trim(a);
 	b->paused = false;
 	expect_records(b, "one two ");
 }
@@ -487,7 +474,7 @@ static void claim_trim_and_delete_work_in_a_full_store(void **state)
 	log_rig_fill_store();
 	log_rig_open(c, nowhere, CLOG_FOR_APPLICATION);
 	AWAIT(clog_delete(c->log) == CAIRN_OK);
-	expect_stop(b, CAIRN_LOG_REPLACED);
+	log_rig_expect_stop(b, CAIRN_LOG_REPLACED);
 	AWAIT(log_rig_keys(CLOG_KEY_ENTRY) + log_rig_keys(CLOG_KEY_HEAD) == 0);
 }
 
@@ -544,8 +531,8 @@ static void abandoned_snapshots_are_deleted(void **state)
 	log_rig_upload(a, 3, 2 * CLOG_CHUNK_BYTES_MAX);
 	AWAIT(log_rig_keys(CLOG_KEY_CHUNK) == 2);
 	log_rig_open(c, nowhere, CLOG_FOR_APPLICATION);
-	await_trim(c);
-	await_trim(a);
+	log_rig_await_trim(c);
+	log_rig_await_trim(a);
 	assert_int_equal(log_rig_keys(CLOG_KEY_CHUNK), 2); /* it is still being written */
 	clog_snapshot_abort(a->log);
 	AWAIT(log_rig_keys(CLOG_KEY_CHUNK) == 0);
@@ -579,12 +566,12 @@ static void a_writer_deletes_what_it_wrote_after_the_deletion(void **state)
 	a->paused = true;
 	log_rig_open(c, nowhere, CLOG_FOR_APPLICATION);
 	AWAIT(clog_delete(c->log) == CAIRN_OK);
-	expect_stop(b, CAIRN_LOG_REPLACED);
+	log_rig_expect_stop(b, CAIRN_LOG_REPLACED);
 	log_rig_append(a, "late");
 	pause_after_poll(a);
 	AWAIT(log_rig_keys(CLOG_KEY_ENTRY) == 1);
 	a->paused = false;
-	expect_stop(a, CAIRN_LOG_REPLACED);
+	log_rig_expect_stop(a, CAIRN_LOG_REPLACED);
 	clog_close(a->log);
 	a->log = NULL;
 	AWAIT(log_rig_keys(CLOG_KEY_ENTRY) == 0);
@@ -642,13 +629,13 @@ static void a_pin_expires_or_is_ignored(void **state)
 	b->paused = true;
 	log_rig_commit(a, "one");
 	log_rig_snapshot(a, 0);
-	await_trim(a);
+	log_rig_await_trim(a);
 	assert_int_equal(status(a).trimmed, 0);
 	AWAIT(status(a).trimmed == 3);
 	c->paused = true;
 	log_rig_commit(a, "two");
 	log_rig_snapshot(a, 0);
-	await_trim(a);
+	log_rig_await_trim(a);
 	assert_int_equal(status(a).trimmed, 3);
 	AWAIT(clog_trim(a->log, CAIRN_LOG_IGNORE_PINS) == CAIRN_OK);
 	assert_int_equal(status(a).trimmed, 6);
@@ -671,215 +658,12 @@ static void a_reset_stops_followers_and_a_foreign_claim_fails(void **state)
 	assert_int_equal(clog_snapshot_begin(a->log, 0, CAIRN_LOG_RESET), CAIRN_OK);
 	assert_int_equal(clog_snapshot_write(a->log, cairn_text("state"), &bytes), CAIRN_OK);
 	AWAIT(clog_snapshot_publish(a->log) == CAIRN_OK);
-	expect_stop(b, CAIRN_LOG_REPLACED);
+	log_rig_expect_stop(b, CAIRN_LOG_REPLACED);
 	log_rig_open(b, (struct cairn_log_options) { .application = "other" },
 		     CLOG_FOR_APPLICATION);
 	clog_claim(b->log, 0);
-	expect_stop(b, CAIRN_LOG_FOREIGN);
+	log_rig_expect_stop(b, CAIRN_LOG_FOREIGN);
 	log_rig_commit(a, "one");
-}
-
-static void a_missing_entry_is_reported_and_can_be_cut_off(void **state)
-{
-	(void)state;
-	log_rig_take_over(a);
-	log_rig_commit(a, "one");
-	log_rig_commit(a, "two");
-	log_rig_commit(a, "three");
-	const uint64_t token = a->log->claim.token;
-
-	clog_set_note(a->log, cairn_text("note"));
-	AWAIT(status(a).note_bytes == 4);
-	AWAIT(clog_release(a->log, NULL) == CAIRN_OK);
-	log_rig_lose_entry(token, 1);
-	log_rig_open(b, (struct cairn_log_options) { 0 }, CLOG_FOR_APPLICATION);
-	expect_stop(b, CAIRN_LOG_DAMAGED);
-	log_rig_open(b, (struct cairn_log_options) { 0 }, CLOG_FOR_REPAIR);
-	expect_stop(b, CAIRN_LOG_REPLACED);
-	assert_true(clog_is_repaired(b->log));
-	assert_int_equal(b->log->view.head.note_bytes, 4);
-	assert_memory_equal(b->log->view.head.note, "note", 4);
-	expect_stop(a, CAIRN_LOG_REPLACED);
-	log_rig_take_over(c);
-	log_rig_commit(c, "four");
-	log_rig_follow(a);
-	assert_string_equal(a->text, "one four ");
-}
-
-/* Commits the text as a new writer, which stays active. Returns its token. */
-static uint64_t new_writer(const char *text)
-{
-	log_rig_follow(a);
-	log_rig_take_over(a);
-	log_rig_commit(a, text);
-	return a->log->claim.token;
-}
-
-/* Adds two writers, and loses the link from the first of them to the earlier ones. */
-static void lose_next_link(void)
-{
-	uint64_t token = new_writer("lost"), number = a->log->view.head.last.first;
-
-	new_writer("end");
-	await_trim(a);
-	AWAIT(clog_release(a->log, NULL) == CAIRN_OK);
-	log_rig_lose_entry(token, number);
-}
-
-/* Stores the record "bad" as a fenced writer would. */
-static void write_late(uint64_t token, struct clog_place place, const struct clog_segment *link)
-{
-	const struct clog_key entry = { CLOG_KEY_ENTRY, .token = token, .number = place.entry };
-	uint8_t key[CLOG_KEY_BYTES], value[64] = { 0 };
-	uint32_t bytes = sizeof(struct clog_part) + (link ? sizeof(*link) : 0);
-	const struct client_op op = { .type = WIRE_PUT,
-				      .key = key,
-				      .key_bytes = clog_key_write(LOG_NAME, entry, key),
-				      .value = value,
-				      .value_bytes = bytes + CLOG_LENGTH_BYTES + 3 };
-
-	store_u64(value, place.position);
-	if (link)
-		memcpy(value + sizeof(struct clog_part), link, sizeof(*link));
-	store_u32(value + bytes, 3);
-	memcpy(value + bytes + CLOG_LENGTH_BYTES, "bad", 4);
-	assert_int_equal(log_rig_call(op), STATUS_OK);
-}
-
-/* Repairs the log like cairnctl, appends "new" and lets c read it. */
-static void repair_and_read(void)
-{
-	struct log_segments segments = { a->log->view.head.snapshot, .read = log_rig_read };
-	struct clog_key keys[16];
-
-	log_rig_run(5 * MS); /* for the other replicas */
-	uint32_t count = log_rig_list(CLOG_KEY_ENTRY, keys, ARRAY_LEN(keys));
-
-	assert_true(count <= ARRAY_LEN(keys));
-	for (uint32_t i = 0; i < count; i++)
-		assert_true(log_segments_add(&segments, keys[i]));
-	assert_true(log_segments_find(&segments));
-	log_rig_open(b, (struct cairn_log_options) { 0 }, CLOG_FOR_REPAIR);
-	clog_assume_segments(b->log, segments.found, segments.count);
-	expect_stop(b, CAIRN_LOG_REPLACED);
-	assert_true(clog_is_repaired(b->log));
-	log_rig_open(b, nowhere, CLOG_FOR_APPLICATION);
-	log_segments_free(&segments);
-	new_writer("new");
-	log_rig_follow(c);
-}
-
-static void a_repair_keeps_the_writers_before_the_first_missing_link(void **state)
-{
-	(void)state;
-	uint64_t first = new_writer("one");
-
-	new_writer("two");
-	uint64_t third = new_writer("three");
-
-	new_writer("four");
-	lose_next_link();
-	log_rig_lose_entry(third, 2);
-	repair_and_read();
-	assert_string_equal(c->text, "one two new ");
-	lose_next_link();
-	log_rig_lose_entry(first, 0);
-	repair_and_read();
-	assert_string_equal(c->text, "new ");
-}
-
-static void l10_a_repair_keeps_no_entry_that_has_a_rival(void **state)
-{
-	(void)state;
-	const struct clog_segment first = { new_writer("one"), 0 };
-	const struct clog_segment second = { new_writer("two"), 1 };
-
-	new_writer("six");
-	lose_next_link();
-	/* The links refute the first two, but nothing proves which writer followed the second. */
-	write_late(first.id, (struct clog_place) { 1, 3 }, NULL);
-	write_late(1ull << 63, (struct clog_place) { 1, 3 }, &first);
-	write_late(UINT64_MAX, (struct clog_place) { 2, 6 }, &second);
-	repair_and_read();
-	assert_string_equal(c->text, "one two new ");
-}
-
-static void l10_a_repair_ends_a_segment_where_a_later_one_started(void **state)
-{
-	(void)state;
-	uint64_t first = new_writer("one"), second = new_writer("two");
-
-	log_rig_commit(a, "six");
-	lose_next_link();
-	log_rig_lose_entry(second, 1);
-	write_late(first, (struct clog_place) { 1, 3 }, NULL);
-	repair_and_read();
-	assert_string_equal(c->text, "one new ");
-}
-
-static void l10_a_repair_continues_a_snapshot_only_with_its_own_history(void **state)
-{
-	(void)state;
-	uint64_t first = new_writer("one"), second = new_writer("two");
-
-	log_rig_snapshot(a, 10);
-	log_rig_commit(a, "six");
-	lose_next_link();
-	log_rig_lose_entry(second, 2);
-	write_late(first, (struct clog_place) { 2, 6 }, NULL);
-	repair_and_read();
-	assert_string_equal(c->text, "new ");
-}
-
-/* The fenced writer started at the same entry as the one whose record the snapshot divides. */
-static void l10_a_repair_does_not_complete_a_record_with_that_of_a_rival(void **state)
-{
-	(void)state;
-	const struct clog_segment first = { new_writer("one"), 0 };
-	uint64_t second = new_writer("twosix");
-
-	log_rig_upload(a, 4, 10);
-	AWAIT(clog_snapshot_publish(a->log) == CAIRN_OK);
-	lose_next_link();
-	log_rig_lose_entry(second, 1);
-	write_late(1ull << 63, (struct clog_place) { 1, 3 }, &first);
-	repair_and_read();
-	assert_int_equal(c->start.position, 4);
-	assert_string_equal(c->text, "new ");
-}
-
-/* The segment's first entry is trimmed, and the next starts like a link and a shorter record. */
-static void a_repair_does_not_mistake_a_record_for_a_link(void **state)
-{
-	static uint8_t record[2 * CLOG_ENTRY_BYTES_MAX] = { [3] = 0x80 };
-
-	(void)state;
-	for (uint32_t bytes = 100; bytes <= sizeof(record); bytes += sizeof(record) - 100) {
-		new_writer("one");
-		log_rig_snapshot(a, 10);
-		store_u32(record + 12, bytes - 16);
-		assert_int_equal(clog_append(a->log, (struct cairn_bytes) { record, bytes }, NULL),
-				 CAIRN_OK);
-		log_rig_commit(a, NULL);
-		lose_next_link();
-		repair_and_read();
-		assert_int_equal(c->record_bytes, bytes + 3);
-	}
-}
-
-static void a_repair_keeps_a_snapshot_that_ends_inside_the_lost_entry(void **state)
-{
-	(void)state;
-	uint64_t token = new_writer("onetwo");
-
-	log_rig_upload(a, 3, 10);
-	AWAIT(clog_snapshot_publish(a->log) == CAIRN_OK);
-	AWAIT(clog_release(a->log, NULL) == CAIRN_OK);
-	log_rig_lose_entry(token, 0);
-	repair_and_read();
-	assert_int_equal(c->start.position, 3);
-	assert_int_equal(c->snapshot_bytes, 10);
-	assert_string_equal(c->text, "new ");
 }
 
 static void a_backup_covers_committed_records_although_the_claimant_has_died(void **state)
@@ -987,14 +771,6 @@ int main(int argc, char **argv)
 		CASE(l9_a_pending_deletion_spares_a_later_log),
 		CASE(a_pin_expires_or_is_ignored),
 		CASE(a_reset_stops_followers_and_a_foreign_claim_fails),
-		CASE(a_missing_entry_is_reported_and_can_be_cut_off),
-		CASE(a_repair_keeps_the_writers_before_the_first_missing_link),
-		CASE(l10_a_repair_keeps_no_entry_that_has_a_rival),
-		CASE(l10_a_repair_ends_a_segment_where_a_later_one_started),
-		CASE(l10_a_repair_continues_a_snapshot_only_with_its_own_history),
-		CASE(l10_a_repair_does_not_complete_a_record_with_that_of_a_rival),
-		CASE(a_repair_does_not_mistake_a_record_for_a_link),
-		CASE(a_repair_keeps_a_snapshot_that_ends_inside_the_lost_entry),
 		CASE(a_backup_covers_committed_records_although_the_claimant_has_died),
 		cmocka_unit_test(the_stored_format_is_stable),
 	};

@@ -12,7 +12,6 @@
 
 #include <cmocka.h>
 
-#include "dataplane/client/core/core.h"
 #include "dataplane/worker_priv.h"
 #include "replication/core/slot.h"
 #include "replication/core/transfer/pieces.h"
@@ -20,144 +19,13 @@
 #include "replication/replica.h"
 #include "replication/replica_inspect.h"
 #include "storage/body.h"
-#include "tests/unit/dataplane/worker_rig.h"
+#include "tests/unit/dataplane/large_rig.h"
 
-#define LARGEST	     BODY_BYTES_MAX
 #define SMALL_RIG    (64u << 10) /* the largest value that the rig's stores take as they are */
-#define OPS	     16u
-#define CROWD	     200u /* operations, fewer than a session's window */
+#define CROWD	     200u	 /* operations, fewer than a session's window */
 #define CROWD_BYTES  5000u
 #define LAG	     100u     /* entries that a node lacks */
 #define HEARTBEAT_NS 1000000u /* of the rig */
-
-static struct client_core *core;
-static uint8_t value[LARGEST], read_buffer[LARGEST];
-static struct client_completion done;
-static uint8_t stalled; /* bitmap of the nodes that receive nothing from the client */
-
-static void take(uint8_t from, const uint8_t *payload, uint32_t bytes)
-{
-	client_core_input(core, from, payload, bytes, rig.now_ns);
-}
-
-static void send_all(void)
-{
-	uint8_t data[NETDEV_FRAME_MAX], server;
-	uint16_t shard;
-	uint32_t bytes;
-
-	while ((bytes = client_core_output(core, data + FRAME_HEADERS_BYTES, &server, &shard,
-					   rig.now_ns)) != 0) {
-		struct frame_addr to = rig_addr(server, shard);
-		struct netdev_buf buf = { .data = data };
-
-		if (stalled >> server & 1)
-			continue;
-		buf.bytes = frame_udp_finish(data, bytes, &rig_client, &to);
-		rig_deliver(&rig.node[server].net, &buf);
-	}
-}
-
-/* Runs one operation to completion. */
-static const struct client_completion *run(const struct client_op *op)
-{
-	assert_int_equal(client_core_submit(core, op, rig.now_ns), STATUS_OK);
-	for (uint32_t i = 0; i < 100000; i++) {
-		client_core_tick(core, rig.now_ns);
-		send_all();
-		rig_turn(100000);
-		if (client_core_complete(core, &done))
-			return &done;
-	}
-	fail_msg("the operation did not complete");
-	return NULL;
-}
-
-static void fill(uint64_t seed, uint32_t bytes)
-{
-	for (uint32_t i = 0; i < bytes; i++)
-		value[i] = (uint8_t)((seed + i) * 0x9e3779b97f4a7c15ull >> 56);
-}
-
-static struct client_op op_of(enum wire_type type, const char *key)
-{
-	return (struct client_op) { .type = type,
-				    .any = true,
-				    .key = (const uint8_t *)key,
-				    .key_bytes = (uint32_t)strlen(key) };
-}
-
-static enum status put(const char *key, uint64_t seed, uint32_t bytes)
-{
-	struct client_op op = op_of(WIRE_PUT, key);
-
-	fill(seed, bytes);
-	op.body = value;
-	op.body_bytes = bytes;
-	return run(&op)->status;
-}
-
-static void expect(uint8_t server, const char *key, uint64_t seed, uint32_t bytes)
-{
-	struct client_op op = op_of(WIRE_GET, key);
-
-	op.server = server;
-	op.any = false;
-	op.body = read_buffer;
-	op.body_bytes = sizeof(read_buffer);
-	assert_int_equal(run(&op)->status, STATUS_OK);
-	assert_true(done.is_body);
-	assert_int_equal(done.value_bytes, bytes);
-	fill(seed, bytes);
-	assert_memory_equal(read_buffer, value, bytes);
-}
-
-/* `stores` and `logs` scale their sizes, and `ops_max` limits concurrent operations. */
-static void begin_ops(uint8_t nodes, uint8_t engine, uint32_t stores, uint32_t logs,
-		      uint32_t ops_max)
-{
-	struct client_core_config config = { .seed = 5,
-					     .cluster = RIG_CLUSTER,
-					     .retransmit_ns = 20000000,
-					     .timeout_ns = 5000000000,
-					     .failover_ns = 140000000,
-					     .ops_max = ops_max,
-					     .server_count = nodes,
-					     .shard_count = 1 };
-
-	rig_engine = engine;
-	rig_make(nodes, 1);
-	rig.to_client = take;
-	core = client_core_init(aligned_alloc(64, round_up(client_core_size(&config), 64)),
-				&config);
-	for (uint8_t n = 0; n < nodes; n++) {
-		rig.node[n].config.store.blob_bytes *= stores;
-		if (ops_max > OPS)
-			rig.node[n].config.session_window = SESSION_WINDOW;
-		rig_format(n, 1, RIG_DISK_BYTES * logs);
-		rig_start(n);
-	}
-	rig_serve();
-	rig_turn(100000000);
-}
-
-static void begin_at(uint8_t nodes, uint8_t engine, uint32_t scale)
-{
-	begin_ops(nodes, engine, scale, scale, OPS);
-}
-
-static void begin(uint8_t nodes, uint8_t engine)
-{
-	begin_at(nodes, engine, 1);
-}
-
-static void end(void)
-{
-	free(core);
-	rig_end();
-}
-
-/* ---- tests ----------------------------------------------------------------------------------- */
 
 static void all_sizes_with_packet_loss(void **state)
 {
@@ -270,15 +138,6 @@ static void updates_of_all_kinds(void **state)
 	for (uint8_t n = 0; n < 3; n++)
 		assert_int_equal(store_bodies(worker_store(rig.node[n].worker))->count, 0);
 	end();
-}
-
-/* Steps all nodes and the client. Returns true if an operation has ended, into `done`. */
-static bool turn(void)
-{
-	client_core_tick(core, rig.now_ns);
-	send_all();
-	rig_turn(100000);
-	return client_core_complete(core, &done);
 }
 
 /* Concurrent values exceed the memory. Some wait, and all succeed. */
@@ -915,138 +774,10 @@ static void shard_reuses_memory_of_another(void **state)
 	end();
 }
 
-/* ---- long values ---- */
-
-#define LONG_BYTES_MAX (EDIT_BYTES_MAX - 1) /* with a key of one byte */
-
-/* Checks the form in which every node stores the key. */
-static void expect_inline(const char *name, bool is_inline)
-{
-	const uint8_t *key = (const uint8_t *)name;
-	uint32_t bytes = (uint32_t)strlen(name);
-
-	rig_turn(10000000);
-	for (uint8_t n = 0; n < rig.count; n++) {
-		struct store *s = worker_store(rig.node[n].worker);
-		const struct entry *e = store_find(s, store_hash(s, key, bytes), key, bytes);
-
-		assert_int_equal(value_is_long(value_of_entry(e)), is_inline);
-	}
-}
-
-/* Returns whether the node's log has FEATURE_LONG. */
-static bool restart_has_feature(uint8_t n)
-{
-	rig_stop(n);
-	rig_start(n);
-	return rig.node[n].sb.features & FEATURE_LONG;
-}
-
-static void long_values_mark_the_log(void **state)
-{
-	begin(3, *state ? ENGINE_RAFT : ENGINE_HERMES);
-	assert_false(restart_has_feature(0));
-	end();
-	begin(3, *state ? ENGINE_RAFT : ENGINE_HERMES);
-	assert_int_equal(put("k", 1, VALUE_BYTES_MAX + 1), STATUS_OK);
-	expect_inline("k", true);
-	for (uint8_t n = 0; n < 3; n++)
-		assert_true(restart_has_feature(n));
-	end();
-}
-
-/* The client cannot tell which form the nodes have chosen. */
-static void long_values_act_like_large_ones(void **state)
-{
-	for (uint32_t bytes = LONG_BYTES_MAX; bytes <= LONG_BYTES_MAX + 1; bytes++) {
-		struct client_op op = op_of(WIRE_GET, "k");
-
-		begin(3, *state ? ENGINE_RAFT : ENGINE_HERMES);
-		assert_int_equal(put("k", 1, bytes), STATUS_OK);
-		assert_int_equal(run(&op)->status, STATUS_TOO_LARGE);
-		assert_int_equal(done.number, bytes);
-		op = op_of(WIRE_EDIT, "k");
-		op.edit = (struct edit) { .timing = EDIT_AT, .deadline.due_ms = 60000 };
-		assert_int_equal(run(&op)->status, STATUS_OK);
-		expect_inline("k", bytes == LONG_BYTES_MAX);
-		expect(1, "k", 1, bytes);
-		assert_in_range(done.number, 59000, 60000);
-		op.edit.change = EDIT_SPLICE;
-		assert_int_equal(run(&op)->status, STATUS_TOO_LARGE);
-		op = op_of(WIRE_PUT, "k");
-		op.body = memset(value, '0', bytes);
-		op.body_bytes = bytes;
-		assert_int_equal(run(&op)->status, STATUS_OK);
-		op = op_of(WIRE_INCR, "k");
-		assert_int_equal(run(&op)->status, STATUS_NOT_A_NUMBER);
-		end();
-	}
-}
-
-static uint32_t pieces_to_drop;
-
-/* Checks what a client of release 0.3.0 would reject. */
-static void take_narrowly(uint8_t from, const uint8_t *payload, uint32_t bytes)
-{
-	uint8_t kept[FRAME_PAYLOAD_MAX];
-	uint32_t used = WIRE_HEADER_BYTES;
-	struct wire_message m;
-
-	memcpy(kept, payload, used);
-	for (uint32_t at = used; at < bytes;) {
-		assert_int_equal(wire_message_decode(payload, bytes, WIRE_REPLY, &at, &m), WIRE_OK);
-		assert_true(m.type != WIRE_RESULT || m.value_bytes <= VALUE_BYTES_MAX);
-		if (m.type == WIRE_PIECE && pieces_to_drop != 0) {
-			pieces_to_drop--;
-			continue;
-		}
-		wire_message_encode(kept + used, &m);
-		used += wire_message_bytes(&m);
-	}
-	wire_seal(kept, used);
-	take(from, kept, used);
-}
-
-/* The pushed fragment is lost, and then the value disappears from the cache or from the store. */
-static void narrow_paths_fetch_long_values(void **state)
-{
-	(void)state;
-	for (uint32_t overwritten = 0; overwritten < 2; overwritten++) {
-		struct client_op op = op_of(WIRE_GET, "k");
-
-		begin(1, ENGINE_HERMES);
-		assert_int_equal(put("k", 1, 1024), STATUS_OK);
-		struct tx *tx = &rig.node[0].worker->tx;
-
-		routes_set_client(tx, rig_client.ip, 1024);
-		rig.to_client = take_narrowly;
-		op.body = read_buffer;
-		op.body_bytes = sizeof(read_buffer);
-		assert_int_equal(client_core_submit(core, &op, rig.now_ns), STATUS_OK);
-		for (pieces_to_drop = 1; pieces_to_drop != 0;)
-			assert_false(turn());
-		if (overwritten)
-			entry_set_value(store_entry(tx->store, 0), NULL, 0, 0);
-		else
-			memset(tx->long_values, 0, sizeof(tx->long_values));
-		rig.reply_frames = 0;
-		assert_true(turn());
-		assert_int_equal(rig.reply_frames, 2); /* only the fragments */
-		assert_int_equal(done.value_bytes, 1024);
-		assert_memory_equal(read_buffer, value, 1024);
-		end();
-	}
-}
-
 int main(void)
 {
 	static int raft = 1;
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(long_values_mark_the_log),
-		cmocka_unit_test_prestate(long_values_mark_the_log, &raft),
-		cmocka_unit_test(long_values_act_like_large_ones),
-		cmocka_unit_test_prestate(long_values_act_like_large_ones, &raft),
-		cmocka_unit_test(narrow_paths_fetch_long_values),
 		cmocka_unit_test(slow_node_is_not_flooded),
 		cmocka_unit_test(read_survives_loss_with_duplicates),
 		cmocka_unit_test(all_sizes_with_packet_loss),

@@ -1,0 +1,304 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* TTLs across restarts and outages of the cluster. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include <cmocka.h>
+
+#include "dataplane/worker_priv.h"
+#include "replication/core/replica_common.h"
+#include "tests/unit/dataplane/deadline_rig.h"
+
+/* Without a date, the time goes on where the log has it last. */
+static void all_lose_their_power(void **state)
+{
+	begin(state);
+	memset(wall_at_0_ms, 0, sizeof(wall_at_0_ms));
+	assert_int_equal(put_for("k", EDIT_IN, 100000), STATUS_OK);
+	rig_turn(100 * MS);
+	for (uint32_t i = 0; i < 3000; i++) {
+		rig.now_ns += 5 * MS;
+		rig_turn(RIG_TURN_NS);
+	}
+	for (uint8_t n = 0; n < RIG_NODES; n++)
+		wall_at_0_ms[n] = TODAY_MS;
+	power_cut(3600000 * MS);
+	expect("k", "7", 1, 84000, 90100);
+	assert_true(rig.node[0].sb.features & FEATURE_EDITS);
+	end();
+}
+
+static void an_outage_counts(void **state)
+{
+	begin(state);
+	assert_int_equal(put_for("short", EDIT_IN, 3599000), STATUS_OK);
+	assert_int_equal(put_for("long", EDIT_IN, 7300000), STATUS_OK);
+	power_cut(3600000 * MS);
+	assert_int_equal(get("short"), STATUS_NOT_FOUND);
+	expect("long", "7", 1, 3699800, 3699950);
+	power_cut(3600000 * MS);
+	expect("long", "7", 1, 99600, 99850);
+	end();
+}
+
+/* The power fails before a node has reported its new clock, and that node never returns. */
+static void an_outage_counts_without_the_node_of_the_ttl(void **state)
+{
+	const uint8_t members = *state ? 7 : 6;
+	struct view v = { .epoch = 2, .members = members, .recovered = members };
+	uint8_t lost = 0;
+
+	begin(state);
+	assert_int_equal(put_for("k", EDIT_IN, 100000), STATUS_OK);
+	while (replica_at(lost)->clocks.generation == 0) /* with Raft, it is the leader's */
+		lost++;
+	for (uint8_t n = 0; n < RIG_NODES; n++)
+		rig_stop(n);
+	rig.now_ns += 200000 * MS;
+	for (uint8_t n = 0; n < RIG_NODES; n++) {
+		rig_start(n);
+		v.incarnation[n] = rig.node[n].sb.incarnation;
+		v.since[n] = 2;
+	}
+	rig_stop(lost);
+	rig_install(&v);
+	rig_turn(1000 * MS);
+	server = lost == 0 ? 1 : 0;
+	assert_int_equal(get("k"), STATUS_NOT_FOUND);
+	end();
+}
+
+static void a_client_cannot_advance_a_clock(void **state)
+{
+	struct edit e = { .timing = EDIT_IN,
+			  .deadline = { .due_ms = YEAR_MS, .began_ms = YEAR_MS } };
+
+	begin(state);
+	assert_int_equal(put_for("k", EDIT_IN, 100000), STATUS_OK);
+	for (uint8_t n = 0; n < RIG_NODES; n++) {
+		e.deadline.clock = writer_make(n, 1000);
+		e.change = EDIT_PUT;
+		assert_int_equal(edit("other", e, "", "7"), STATUS_OK);
+		e.change = EDIT_DELETE;
+		assert_int_equal(edit("other", e, "", ""), STATUS_OK);
+	}
+	expect("k", "7", 1, 99000, 100000);
+	end();
+}
+
+static void one_wrong_clock_changes_no_outage(void **state)
+{
+	static const uint64_t wrong_ms[] = { 0, TODAY_MS - YEAR_MS, TODAY_MS + YEAR_MS };
+
+	for (uint32_t i = 0; i < 2 * ARRAY_LEN(wrong_ms); i++) {
+		begin(state);
+		wall_at_0_ms[0] = i % 2 ? wrong_ms[i / 2] : TODAY_MS;
+		rig_turn(10 * MS);
+		assert_int_equal(put_for("k", EDIT_IN, 100000), STATUS_OK);
+		wall_at_0_ms[0] = i % 2 ? TODAY_MS : wrong_ms[i / 2];
+		power_cut(60000 * MS);
+		expect("k", "7", 1, 39800, 39950);
+		end();
+	}
+}
+
+static void step_walls(uint64_t ms)
+{
+	for (uint8_t n = 0; n < RIG_NODES; n++)
+		wall_at_0_ms[n] += ms;
+}
+
+static void a_step_before_an_outage_does_not_count(void **state)
+{
+	begin(state);
+	assert_int_equal(put_for("k", EDIT_IN, 100000), STATUS_OK);
+	rig_turn(10 * MS);
+	step_walls(YEAR_MS);
+	rig_turn(10 * MS);
+	power_cut(60000 * MS);
+	expect("k", "7", 1, 39700, 39950);
+	end();
+}
+
+static void an_absurd_outage_does_not_count(void **state)
+{
+	begin(state);
+	assert_int_equal(put_for("k", EDIT_IN, 100000), STATUS_OK);
+	step_walls(100 * YEAR_MS);
+	power_cut(0);
+	expect("k", "7", 1, 99700, 100000);
+	end();
+}
+
+/* Some boards start at the build date of their system. */
+static void an_unset_clock_dates_no_outage(void **state)
+{
+	begin(state);
+	step_walls(-5 * YEAR_MS);
+	rig_turn(10 * MS);
+	assert_int_equal(put_for("k", EDIT_IN, 100000), STATUS_OK);
+	step_walls(5 * YEAR_MS);
+	power_cut(0);
+	expect("k", "7", 1, 99700, 100000);
+	end();
+}
+
+/* Node 0 holds the clock of node 1, and keeps running without a majority. */
+static void an_outage_of_a_majority_counts(void **state)
+{
+	struct view v = { .epoch = 2, .members = 7, .recovered = 7, .since = { 1, 2, 2 } };
+
+	begin(state);
+	replica_at(1)->config.confirm_reads = true;
+	server = 1;
+	assert_int_equal(put_for("k", EDIT_IN, 100000), STATUS_OK);
+	rig_turn(10 * MS);
+	rig_stop(1);
+	rig_stop(2);
+	rig_turn(1000 * MS);
+	rig_start(1);
+	rig_start(2);
+	for (uint8_t n = 0; n < RIG_NODES; n++)
+		v.incarnation[n] = rig.node[n].sb.incarnation;
+	rig_install(&v);
+	rig_turn(100 * MS);
+	expect("k", "7", 1, 98800, 98950);
+	end();
+}
+
+/* Two nodes could serve while they still wait for the record of the third. */
+static void no_read_precedes_the_count(void **state)
+{
+	struct view v = { .epoch = 2, .members = 7, .recovered = 7, .since = { 2, 2, 2 } };
+
+	begin(state);
+	assert_int_equal(put_for("k", EDIT_IN, 1000), STATUS_OK);
+	for (uint8_t n = 0; n < RIG_NODES; n++)
+		rig_stop(n);
+	rig.now_ns += 2000 * MS;
+	for (uint8_t n = 0; n < RIG_NODES; n++) {
+		rig.node[n].config.hello_ns = 50 * MS;
+		rig_start(n);
+		v.incarnation[n] = rig.node[n].sb.incarnation;
+	}
+	rig_install(&v);
+	rig_stop(2);
+	rig_turn(100 * MS);
+	assert_int_equal(get("k"), STATUS_NOT_SERVING);
+	rig_turn(500 * MS);
+	assert_int_equal(get("k"), STATUS_NOT_FOUND);
+	end();
+}
+
+/* The clocks step while one node is down, which must not take that for an outage of the cluster. */
+static void a_restart_of_one_node_is_no_outage(void **state)
+{
+	struct view v = { .epoch = 2, .members = 3, .shadows = 4, .since = { 1, 1, 2 } };
+
+	begin(state);
+	assert_int_equal(put_for("k", EDIT_IN, 100000), STATUS_OK);
+	rig_turn(10 * MS);
+	rig_stop(2);
+	step_walls(YEAR_MS);
+	rig_start(2);
+	for (uint8_t n = 0; n < RIG_NODES; n++)
+		v.incarnation[n] = rig.node[n].sb.incarnation;
+	rig_install(&v);
+	rig_turn(100 * MS);
+	expect("k", "7", 1, 99700, 100000);
+	end();
+}
+
+static void serve_for(uint32_t ms)
+{
+	for (uint32_t i = 0; i < ms / 5; i++) {
+		rig.now_ns += 5 * MS - RIG_TURN_NS;
+		rig_turn(RIG_TURN_NS);
+	}
+}
+
+static void stop_cleanly(void)
+{
+	for (uint8_t n = 0; n < RIG_NODES; n++) {
+		worker_save_clocks(rig.node[n].worker, rig.now_ns);
+		while (!worker_flush(rig.node[n].worker, rig.now_ns))
+			blockdev_wait(rig.node[n].disk);
+	}
+}
+
+static void clean_restarts_keep_elapsed_time(void **state)
+{
+	begin(state);
+	memset(wall_at_0_ms, 0, sizeof(wall_at_0_ms));
+	assert_int_equal(put_for("k", EDIT_IN, 10000), STATUS_OK);
+	for (uint32_t i = 0; i < 3; i++) {
+		serve_for(300);
+		stop_cleanly();
+		power_cut(3600000 * MS);
+	}
+	expect("k", "7", 1, 8600, 8810);
+	end();
+}
+
+static void a_ttl_runs_out_in_a_crash_loop(void **state)
+{
+	begin(state);
+	assert_int_equal(put_for("k", EDIT_IN, 3000), STATUS_OK);
+	for (uint32_t i = 0; i < 3; i++) {
+		serve_for(1200);
+		power_cut(0);
+	}
+	assert_int_equal(get("k"), STATUS_NOT_FOUND);
+	end();
+}
+
+/* A change of the worker count moves the data to new logs. */
+static void a_new_log_keeps_elapsed_time(void **state)
+{
+	begin(state);
+	assert_int_equal(put_for("k", EDIT_IN, 10000), STATUS_OK);
+	serve_for(1000);
+	stop_cleanly();
+	for (uint8_t n = 0; n < RIG_NODES; n++) {
+		struct node *node = &rig.node[n];
+		struct blockdev *disk = sim_disk_create(RIG_DISK_BYTES, 9u + n, NULL);
+
+		rig_stop(n);
+		rig_start(n);
+		assert_int_equal(superblock_format(disk, rig_scratch, &node->sb), 0);
+		assert_int_equal(superblock_read(disk, rig_scratch, &node->sb), 0);
+		assert_int_equal(worker_move_log(node->worker, &node->sb, disk), 0);
+		sim_disk_destroy(node->disk);
+		node->disk = disk;
+	}
+	power_cut(0);
+	expect("k", "7", 1, 8700, 8910);
+	end();
+}
+
+int main(void)
+{
+	static int raft = 1;
+	const struct CMUnitTest tests[] = {
+		BOTH(all_lose_their_power),
+		BOTH(an_outage_counts),
+		BOTH(an_outage_counts_without_the_node_of_the_ttl),
+		BOTH(a_client_cannot_advance_a_clock),
+		BOTH(one_wrong_clock_changes_no_outage),
+		BOTH(a_step_before_an_outage_does_not_count),
+		BOTH(an_absurd_outage_does_not_count),
+		cmocka_unit_test(a_restart_of_one_node_is_no_outage),
+		BOTH(an_unset_clock_dates_no_outage),
+		cmocka_unit_test(an_outage_of_a_majority_counts),
+		cmocka_unit_test_prestate(no_read_precedes_the_count, &raft),
+		BOTH(clean_restarts_keep_elapsed_time),
+		BOTH(a_ttl_runs_out_in_a_crash_loop),
+		BOTH(a_new_log_keeps_elapsed_time),
+	};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
