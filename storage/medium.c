@@ -7,6 +7,7 @@
 #include <linux/btrfs.h>
 #include <linux/btrfs_tree.h>
 #include <linux/fs.h>
+#include <linux/magic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/ioctl.h>
@@ -15,7 +16,6 @@
 #include <sys/utsname.h>
 #include <sys/vfs.h>
 
-#define BTRFS_MAGIC	 0x9123683eu
 #define BTRFS_SYNCS	 MEDIUM_KERNEL(6, 1) /* before it some skip the flag's flush */
 #define BTRFS_SPACES_MAX 64u		     /* combinations of a block group type and a profile */
 #define MOUNT_LINE_BYTES 16384u /* options of an overlay may have a page, and paths two */
@@ -36,7 +36,7 @@ static const struct known {
 } table[] = {
 	{ 0x0000ef53, DIRECT, "ext4" },
 	{ 0x58465342, DIRECT, "xfs" },
-	{ BTRFS_MAGIC, FLAGS, "btrfs" },
+	{ BTRFS_SUPER_MAGIC, FLAGS, "btrfs" },
 	{ 0xf2f52010, FLAGS, "f2fs" },
 	/* statx answers for the file system below: only those that keep the flag say yes. */
 	{ 0x794c7630, FLAGS, "overlay" },
@@ -92,7 +92,8 @@ static bool is_direct(const struct medium_facts *f, const struct known *k)
 {
 	if (!f->accepts_direct || f->dio == MEDIUM_NO)
 		return false;
-	if (k->magic == BTRFS_MAGIC) /* with checksums direct writes go through the page cache */
+	if (k->magic ==
+	    BTRFS_SUPER_MAGIC) /* with checksums direct writes go through the page cache */
 		return (f->attributes & FS_NOCOW_FL) != 0;
 	if (f->dio == MEDIUM_YES)
 		return true;
@@ -102,7 +103,7 @@ static bool is_direct(const struct medium_facts *f, const struct known *k)
 
 static bool copies_on_write(const struct medium_facts *f)
 {
-	return (uint32_t)f->magic == BTRFS_MAGIC && (f->attributes & FS_NOCOW_FL) == 0;
+	return (uint32_t)f->magic == BTRFS_SUPER_MAGIC && (f->attributes & FS_NOCOW_FL) == 0;
 }
 
 static void note(const struct medium_facts *f, const struct known *k, struct medium *m)
@@ -141,7 +142,7 @@ void medium_judge(const struct medium_facts *f, struct medium *ret_medium)
 	if (k->habit == FORGETS)
 		m.sync = MEDIUM_MEMORY;
 	else if (k->habit != FLUSHES && is_direct(f, k) &&
-		 (k->magic != BTRFS_MAGIC || f->kernel >= BTRFS_SYNCS))
+		 (k->magic != BTRFS_SUPER_MAGIC || f->kernel >= BTRFS_SYNCS))
 		m.sync = MEDIUM_FLAG;
 	note(f, k, &m);
 	if (f->dio == MEDIUM_NO || (k->habit == DIRECT && !is_direct(f, k)) || copies_on_write(f))
@@ -323,7 +324,8 @@ void medium_find(int fd, bool accepts_direct, struct medium *ret_medium)
 	facts.block_device = S_ISBLK(st.st_mode);
 	facts.sd_card = on_sd_card(facts.block_device ? st.st_rdev : st.st_dev);
 	facts.journal = !facts.block_device && has_journal(st.st_dev);
-	facts.mirrored = facts.magic == BTRFS_MAGIC && !facts.block_device && is_btrfs_mirror(fd);
+	facts.mirrored =
+		facts.magic == BTRFS_SUPER_MAGIC && !facts.block_device && is_btrfs_mirror(fd);
 	facts.attributes = attributes_of(fd);
 	facts.dio = ask_direct(fd);
 	facts.kernel = kernel_of();
@@ -336,7 +338,7 @@ void medium_prepare(int fd)
 	struct statfs fs;
 	int attributes = (int)attributes_of(fd) | FS_NOCOW_FL;
 
-	if (fstatfs(fd, &fs) < 0 || (uint32_t)fs.f_type != BTRFS_MAGIC)
+	if (fstatfs(fd, &fs) < 0 || (uint32_t)fs.f_type != BTRFS_SUPER_MAGIC)
 		return;
 	if (is_btrfs_mirror(fd)) /* the file may have inherited the attribute */
 		attributes &= ~FS_NOCOW_FL;
