@@ -166,14 +166,23 @@ def deployment(runner):
                  f"run tests/guests/deployment.py .build/release {images}")
 
 
+def boot_image(runner, summary, script):
+    runner.check(summary, "CAIRN_IMAGE_FAST=1 build_image && "
+                 "build release product perf/check/cairn-check && "
+                 f"run tests/guests/{script} .build/release .build/image")
+
+
 def appliance_security(runner):
-    for summary, script in (("encryption and Secure Boot", "security.py"),
-                            ("qcow2 disks with NoCloud drives, and a conversion", "hypervisor.py"),
-                            ("clones, enlarged disks, new keys and a rollback", "lifecycle.py"),
-                            ("the manual's commands for libvirt", "libvirt_guide.py")):
-        runner.check(summary, "CAIRN_IMAGE_FAST=1 build_image && "
-                     "build release product perf/check/cairn-check && "
-                     f"run tests/guests/{script} .build/release .build/image")
+    boot_image(runner, "encryption and Secure Boot", "security.py")
+
+
+def hypervisor(runner):
+    boot_image(runner, "qcow2 disks with NoCloud drives, and a conversion", "hypervisor.py")
+    boot_image(runner, "the manual's commands for libvirt", "libvirt_guide.py")
+
+
+def lifecycle(runner):
+    boot_image(runner, "clones, enlarged disks, new keys and a rollback", "lifecycle.py")
 
 
 PARTS = {
@@ -241,8 +250,14 @@ if X86:
     PARTS["deployment"] = Part("board images, U-Boot, data disks and appliance updates",
                                "lab network package guest image cross boards", root=True, build="",
                                after=deployment)
-    PARTS["security"] = Part("encrypted appliances, Secure Boot and virtual disks",
-                             "lab network package guest image libvirt", root=True, build="",
+    PARTS["security"] = Part("encrypted appliances and Secure Boot",
+                             "lab network package guest image", root=True, build="",
                              after=appliance_security)
+    PARTS["hypervisor"] = Part("virtual disks, NoCloud drives and libvirt",
+                               "lab network package guest image libvirt", root=True, build="",
+                               after=hypervisor)
+    PARTS["lifecycle"] = Part("cloned, enlarged and rolled-back appliances",
+                              "lab network package guest image", root=True, build="",
+                              after=lifecycle)
     PARTS["arm64"] = Part("a cross build, tested under emulation",
                           "lab network image cross boards", root=True, build="", after=arm64)
