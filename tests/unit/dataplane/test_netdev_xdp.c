@@ -24,6 +24,13 @@
 
 static struct netdev *dev;
 
+/* DPDK 22.11 closes a port without freeing this handle. A node exits at that point anyway. */
+const char *__lsan_default_suppressions(void);
+const char *__lsan_default_suppressions(void)
+{
+	return "leak:xsk_umem__create";
+}
+
 static int open_port(void **state)
 {
 	const char *const devices[] = { DEVICE };
@@ -36,6 +43,13 @@ static int open_port(void **state)
 	(void)state;
 	if (netdev_dpdk_start(&options, &error) < 0 || netdev_dpdk_open(&port, &dev, &error) < 0)
 		fail_msg("%s", error.text);
+	return 0;
+}
+
+static int close_port(void **state)
+{
+	(void)state;
+	netdev_dpdk_stop();
 	return 0;
 }
 
@@ -127,5 +141,5 @@ int main(void)
 		perror("cannot create a network namespace");
 		return SKIPPED;
 	}
-	return cmocka_run_group_tests(tests, open_port, NULL);
+	return cmocka_run_group_tests(tests, open_port, close_port);
 }
