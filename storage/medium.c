@@ -139,10 +139,11 @@ void medium_judge(const struct medium_facts *f, struct medium *ret_medium)
 		*ret_medium = m;
 		return;
 	}
+	const bool may_skip_flush = k->magic == BTRFS_SUPER_MAGIC && f->kernel < BTRFS_SYNCS;
+
 	if (k->habit == FORGETS)
 		m.sync = MEDIUM_MEMORY;
-	else if (k->habit != FLUSHES && is_direct(f, k) &&
-		 (k->magic != BTRFS_SUPER_MAGIC || f->kernel >= BTRFS_SYNCS))
+	else if (k->habit != FLUSHES && is_direct(f, k) && !may_skip_flush)
 		m.sync = MEDIUM_FLAG;
 	note(f, k, &m);
 	if (f->dio == MEDIUM_NO || (k->habit == DIRECT && !is_direct(f, k)) || copies_on_write(f))
