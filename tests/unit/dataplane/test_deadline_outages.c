@@ -72,6 +72,24 @@ static void an_outage_counts_without_the_node_of_the_ttl(void **state)
 	end();
 }
 
+/* Compaction replaces the whole log while no key has a TTL. The next TTL starts no new clock. */
+static void an_outage_counts_after_a_time_without_ttls(void **state)
+{
+	const struct client_op put = { .type = WIRE_PUT, .body = body, .body_bytes = LARGE };
+
+	begin(state);
+	assert_int_equal(put_for("k", EDIT_IN, 1), STATUS_OK);
+	for (uint8_t n = 0; n < RIG_NODES; n++)
+		while (rig.node[n].worker->shards.timed != 0)
+			rig_turn(MS);
+	for (uint32_t written = 0; written < RIG_DISK_BYTES; written += LARGE)
+		assert_int_equal(run("other", put), STATUS_OK);
+	assert_int_equal(put_for("k", EDIT_IN, 100000), STATUS_OK);
+	power_cut(60000 * MS);
+	expect("k", "7", 1, 39800, 39950);
+	end();
+}
+
 static void a_client_cannot_advance_a_clock(void **state)
 {
 	struct edit e = { .timing = EDIT_IN,
@@ -287,6 +305,7 @@ int main(void)
 		BOTH(all_lose_their_power),
 		BOTH(an_outage_counts),
 		BOTH(an_outage_counts_without_the_node_of_the_ttl),
+		BOTH(an_outage_counts_after_a_time_without_ttls),
 		BOTH(a_client_cannot_advance_a_clock),
 		BOTH(one_wrong_clock_changes_no_outage),
 		BOTH(a_step_before_an_outage_does_not_count),
