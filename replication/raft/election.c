@@ -18,6 +18,9 @@
 
 #define COLD_TERMS 64u /* more than the lost end of a log is likely to span */
 
+/* This many election timeouts let the anchor's side repeat an election whose vote was split. */
+#define CUT_OFF_ELECTIONS 3u
+
 static const uint8_t raft_moves[] = {
 	[RAFT_FOLLOWER] = 1u << RAFT_PRE_CANDIDATE | 1u << RAFT_CANDIDATE,
 	[RAFT_PRE_CANDIDATE] =
@@ -37,6 +40,8 @@ void raft_election_move(struct raft *r, enum raft_role to)
 
 void raft_election_rearm(struct raft *r, uint64_t least_ns)
 {
+	if (r->is_cut_off)
+		least_ns = max_u64(least_ns, CUT_OFF_ELECTIONS * r->config.election_ns);
 	r->election_at_ns = r->now_ns + least_ns + raft_random(r, r->config.election_ns);
 }
 

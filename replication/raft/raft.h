@@ -167,6 +167,9 @@ void raft_set_stalled_disks(struct raft *r, uint8_t nodes);
  */
 void raft_set_anchors(struct raft *r, uint8_t nodes);
 
+/* A node that cannot reach a running anchor stands for election later than the nodes that can. */
+void raft_set_cut_off(struct raft *r, bool is_cut_off);
+
 /* Adapts the entries in flight to a follower, and their retransmission, to the path. */
 void raft_set_path(struct raft *r, uint8_t node, struct congestion_path path);
 

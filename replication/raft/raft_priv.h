@@ -217,8 +217,9 @@ struct raft {
 	uint64_t beat_ns, idle_ns;    /* the next round is due; raft_set_idle */
 	uint64_t lease_end_ns;
 	uint8_t stalled_disks, anchors; /* raft_set_stalled_disks, raft_set_anchors */
+	bool is_cut_off;		/* raft_set_cut_off */
 	uint8_t vain_step_downs;	/* since an anchor last led (witness.c) */
-	uint8_t leaving; /* bitmap: left the conf, and shall hear so */
+	uint8_t leaving;		/* bitmap: left the conf, and shall hear so */
 	uint64_t leaving_ns;
 	uint8_t transfer_to;
 	bool transfer_sent, transfer_due; /* TIMEOUT_NOW went out; is to go out */

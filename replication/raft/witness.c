@@ -31,6 +31,11 @@ void raft_set_anchors(struct raft *r, uint8_t nodes)
 	r->anchors = nodes;
 }
 
+void raft_set_cut_off(struct raft *r, bool is_cut_off)
+{
+	r->is_cut_off = is_cut_off;
+}
+
 /* Returns this leader, and the data nodes that respond to it. */
 static uint8_t reachable_data_nodes(const struct raft *r)
 {

@@ -62,6 +62,33 @@ static void look_at(const struct replica *r, struct disconnected *o, bool apart)
 	o->until_ns = r->now_ns + (hold_ns << (o->times - 1));
 }
 
+/*
+ * Returns the number of `others` from which the node is disconnected. The reports of other nodes
+ * lag, so their links count as soon as they are silent. Otherwise such a node would briefly seem
+ * better connected than this one, although the same partition affects both.
+ */
+static uint32_t disconnected_from(const struct replica *r, uint8_t node, uint8_t others)
+{
+	const struct raft_shard *rs = raft_shard_of(r);
+	uint32_t sum = 0;
+
+	for (uint8_t n = 0; n < r->config.node_count; n++) {
+		const struct disconnected *o =
+			n < node ? &rs->disconnected[node][n] : &rs->disconnected[n][node];
+		bool is_broken =
+			r->now_ns < o->until_ns || (node != r->config.node && o->since_ns != 0);
+
+		sum += n != node && (others & replica_bit(n)) && is_broken;
+	}
+	return sum;
+}
+
+/* Returns the anchor as a bitmap, or 0 if there is none among `nodes`. */
+static uint8_t anchor_among(const struct replica *r, uint8_t nodes)
+{
+	return raft_bits(r->limits.anchors) == 1 ? r->limits.anchors & nodes : 0;
+}
+
 void shard_connectivity_look(struct replica *r)
 {
 	struct raft_shard *rs = raft_shard_of(r);
@@ -80,21 +107,8 @@ void shard_connectivity_look(struct replica *r)
 				both && !(hears(r, heard, a, b) && hears(r, heard, b, a)));
 		}
 	}
-}
-
-/* disconnected_from: from how many of `others` is it disconnected? */
-static uint32_t disconnected_from(const struct replica *r, uint8_t node, uint8_t others)
-{
-	const struct raft_shard *rs = raft_shard_of(r);
-	uint32_t sum = 0;
-
-	for (uint8_t n = 0; n < r->config.node_count; n++) {
-		const struct disconnected *o =
-			n < node ? &rs->disconnected[node][n] : &rs->disconnected[n][node];
-
-		sum += n != node && (others & replica_bit(n)) && r->now_ns < o->until_ns;
-	}
-	return sum;
+	raft_set_cut_off(rs->raft,
+			 disconnected_from(r, r->config.node, anchor_among(r, living)) != 0);
 }
 
 /*
@@ -104,7 +118,7 @@ static uint32_t disconnected_from(const struct replica *r, uint8_t node, uint8_t
 static uint32_t rank_of(const struct replica *r, uint8_t node, uint8_t others)
 {
 	const struct raft_conf *c = raft_conf(raft_shard_of(r)->raft);
-	uint8_t anchor = raft_bits(r->limits.anchors) == 1 ? r->limits.anchors & others : 0;
+	uint8_t anchor = anchor_among(r, others);
 	uint32_t broken = disconnected_from(r, node, others), rank = broken;
 
 	if (broken == 0)

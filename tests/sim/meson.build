@@ -298,6 +298,9 @@ if sim_long
   endforeach
   test('sim_pauses_short', cairn_sim, args: ['--pauses', '1', '--scenario', 'dedicated'],
     suite: 'sim', timeout: 300)
+  # Two nodes that cannot reach the anchor must not pass a shard back and forth.
+  test('sim_pauses_two_pairs', cairn_sim, suite: 'sim', timeout: 300,
+    args: ['--pauses', '1', '--from', '10', '--scenario', 'two pairs shared'])
   test('sim_failover_short', cairn_sim, args: ['--failover', '1', '--nodes', '3'], suite: 'sim',
     timeout: 300)
 endif
