@@ -226,6 +226,20 @@ static void leader_serves_if_the_anchor_cannot(void **state)
 	rig_end();
 }
 
+static void a_cut_off_node_stands_later(void **state)
+{
+	(void)state;
+	start_with_anchor();
+	raft_set_cut_off(rig.node[0].raft, true);
+	rig_run(ELECTION);
+	rig_crash(1);
+	rig_run(3 * ELECTION - 2 * HEARTBEAT);
+	assert_int_equal(raft_role(rig.node[0].raft), RAFT_FOLLOWER);
+	rig_run(2 * ELECTION);
+	assert_int_equal(rig_leader(), 0);
+	rig_end();
+}
+
 static void silent_stalled_leader_is_replaced_early(void **state)
 {
 	(void)state;
@@ -248,6 +262,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(leader_makes_way_for_the_anchor),
 		cmocka_unit_test(leader_serves_if_the_anchor_cannot),
+		cmocka_unit_test(a_cut_off_node_stands_later),
 		cmocka_unit_test(silent_stalled_leader_is_replaced_early),
 		cmocka_unit_test(learner_relays_a_snapshot),
 		cmocka_unit_test(witness_gets_no_write_that_lacks_a_quorum),
