@@ -92,7 +92,7 @@ static uint8_t anchor_among(const struct replica *r, uint8_t nodes)
 void shard_connectivity_look(struct replica *r)
 {
 	struct raft_shard *rs = raft_shard_of(r);
-	uint8_t heard, living;
+	uint8_t heard, living, unheard_anchor;
 
 	if (r->now_ns < rs->look_ns)
 		return;
@@ -107,8 +107,8 @@ void shard_connectivity_look(struct replica *r)
 				both && !(hears(r, heard, a, b) && hears(r, heard, b, a)));
 		}
 	}
-	raft_set_cut_off(rs->raft,
-			 disconnected_from(r, r->config.node, anchor_among(r, living)) != 0);
+	unheard_anchor = anchor_among(r, living & (uint8_t)~heard);
+	raft_set_cut_off(rs->raft, disconnected_from(r, r->config.node, unheard_anchor) != 0);
 }
 
 /*
