@@ -74,7 +74,7 @@ enum record_kind {
 	RECORD_STATED =
 		11,	  /* all of these of a shard have been written, from segment `version` on */
 	RECORD_BODY = 12, /* value: a piece of a body; none: the body is void (body.h) */
-	RECORD_CLOCKS = 13, /* value: a shard's clocks (core/clocks.h); may get lost */
+	RECORD_CLOCKS = 13, /* value: a shard's clocks (core/expiry/clocks.h) */
 	RECORD_SPLICE = 14, /* value: how to build a body from another (transfer/splice.h) */
 };
 

@@ -49,6 +49,7 @@ struct ring {
 	bool active;	     /* compaction made progress in the last poll iteration */
 	bool is_reading;     /* or it waits for the spill file, which also counts as `active` */
 
+	uint32_t clocks_segment[SHARDS_MAX]; /* per unit: where its clocks were last relocated */
 	/* Per unit: the oldest segment that its checkpoint needs. */
 	uint32_t checkpoint_segment[SHARDS_MAX + 1];
 	uint64_t state_bytes[SHARDS_MAX + 1]; /* checkpoint size, with headroom */

@@ -37,6 +37,8 @@ uint32_t shards_durable(struct shards *s)
 		if (s->stalled & 1ull << s->base->shard[i])
 			shards_step(s, s->base->shard[i], &ev);
 	}
+	if (s->new_clock_seq == NEW_CLOCK_UNLOGGED)
+		expiry_log_new_clocks(s);
 	/* A new clock's record can be in a later batch than its first TTL (D-LOGGED). */
 	if (s->log->durable < s->new_clock_seq)
 		return did;

@@ -90,6 +90,27 @@ static void an_outage_counts_after_a_time_without_ttls(void **state)
 	end();
 }
 
+/* A huge reserve has the effect of full log buffers (D-LOGGED). */
+static void a_full_log_only_postpones_a_new_clock(void **state)
+{
+	struct worker *w;
+	uint64_t record_seq;
+
+	begin(state);
+	w = rig.node[0].worker;
+	record_seq = wal_seq_next(w->log.wal);
+	(void)deadlines_begin(replica_at(0), 1000, w->base.now_ns);
+	w->log.reserve += RIG_DISK_BYTES;
+	expiry_log_new_clocks(&w->shards);
+	assert_int_equal(wal_seq_next(w->log.wal), record_seq);
+	assert_true(w->shards.new_clock_seq >= record_seq);
+	w->log.reserve -= RIG_DISK_BYTES;
+	shards_durable(&w->shards);
+	assert_int_equal(wal_seq_next(w->log.wal), record_seq + 1);
+	assert_int_equal(w->shards.new_clock_seq, record_seq);
+	end();
+}
+
 static void a_client_cannot_advance_a_clock(void **state)
 {
 	struct edit e = { .timing = EDIT_IN,
@@ -306,6 +327,7 @@ int main(void)
 		BOTH(an_outage_counts),
 		BOTH(an_outage_counts_without_the_node_of_the_ttl),
 		BOTH(an_outage_counts_after_a_time_without_ttls),
+		BOTH(a_full_log_only_postpones_a_new_clock),
 		BOTH(a_client_cannot_advance_a_clock),
 		BOTH(one_wrong_clock_changes_no_outage),
 		BOTH(a_step_before_an_outage_does_not_count),
