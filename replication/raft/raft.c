@@ -140,6 +140,13 @@ bool raft_recover_lacks(const struct raft *r)
 	return r->reader.partly;
 }
 
+bool raft_recover_has_beginning(const struct raft *r)
+{
+	struct raft_reader reader = r->reader;
+
+	return raft_reader_finish(&reader, r->last);
+}
+
 void raft_recover_restated(struct raft *r)
 {
 	raft_reader_checkpoint(&r->reader);

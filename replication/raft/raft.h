@@ -113,6 +113,9 @@ void raft_recover_restated(struct raft *r);
 bool raft_recover_room(const struct raft *r);
 void raft_recover_committed(struct raft *r, uint64_t index);
 
+/* Returns whether the records so far suffice for raft_start. A damaged log may end too early. */
+bool raft_recover_has_beginning(const struct raft *r);
+
 /*
  * raft_bootstrap: the group begins: as if a snapshot at index 1, term 1 with this conf and state
  * had been recovered; the same at all its first members. After a recovery that found no record at

@@ -416,6 +416,7 @@ struct recover_result raft_shard_recover(struct replica *r, const struct recover
 		 */
 		if (!r->failed)
 			raft_recover_committed(rs->raft, rs->replayed);
+		out.malformed = !raft_recover_has_beginning(rs->raft);
 		break;
 	case RECOVER_UPDATE:
 		/*

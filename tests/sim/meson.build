@@ -270,6 +270,8 @@ if not meson.is_cross_build()
   # A node has refused a retry, and the client has lost some of its responses.
   test('sim_refused_retry', cairn_sim, suite: 'sim',
     args: [physical, '--seed', '2108512030916', '--with', 'baddisk,olddisk,overlap'])
+  # Soon after a change of the worker count, corruption removes a shard's only checkpoint.
+  test('sim_lost_checkpoint', cairn_sim, suite: 'sim', args: ['--seed', '77120270312405'])
   test('sim_hot', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,
     args: ['--only', 'hot', '--seeds', '8', '--combined-min', '1000'])
   test('sim_settings', python, suite: 'sim', args: [files('settings.py'), cairn_sim])
