@@ -30,7 +30,7 @@ bool replica_catch_up(const struct replica *r, uint16_t *ret_position)
 
 static bool is_comparable(const struct replica *r, uint64_t applied)
 {
-	if (r->failed || r->config.witness || r->view.epoch == 0)
+	if (r->failed || r->config.witness || r->view.members == 0)
 		return false;
 	if (r->config.engine == ENGINE_RAFT)
 		return !raft_shard_copying(r) && applied >= r->floor;

@@ -148,6 +148,7 @@ unit_tests = [
   {'name': 'raft_tiebreaker', 'deps': replication_dep, 'rigs': ['raft_shard']},
   {'name': 'raft_order', 'deps': replication_dep, 'rigs': ['raft_shard']},
   {'name': 'raft_deferred', 'deps': replication_dep, 'rigs': ['raft_shard']},
+  {'name': 'raft_empty_view', 'deps': replication_dep, 'rigs': ['raft_shard']},
   {'name': 'raft_throttle', 'deps': replication_dep, 'rigs': ['raft_shard']},
   {'name': 'membership', 'deps': replication_dep, 'rigs': ['membership']},
   {'name': 'membership_down', 'deps': replication_dep, 'rigs': ['membership']},

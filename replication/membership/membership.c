@@ -179,15 +179,16 @@ static void install(struct membership *m, struct membership_actions *a)
 	struct view v;
 
 	membership_view(&m->agreed, &v);
-	if (!is_this(m) || evidence_refuses_view(m, a) || v.epoch <= m->view.epoch ||
-	    version_withholds_view(m))
+	if (version_withholds_view(m))
+		v = version_empty_view(m);
+	if (!is_this(m) || evidence_refuses_view(m, a) || v.epoch <= m->view.epoch)
 		return;
 	m->view = v;
 	/* Who comes under a number that was in use begins above a floor. */
 	m->view.first_disk = m->agreed.node[m->config.node].floor == 0;
 	m->lease_end_ns = 0;
 	m->counters.views++;
-	m->view_untold = true;
+	m->view_untold = v.members != 0;
 	membership_act(a, MEMBERSHIP_ACTION_INSTALL);
 }
 

@@ -55,6 +55,13 @@ bool version_withholds_view(const struct membership *m)
 	return m->agreed.members != 0 && m->agreed.version < floor_of(m);
 }
 
+struct view version_empty_view(const struct membership *m)
+{
+	/* An epoch is the index of a log entry, and the first entry has no view. */
+	return (struct view) { .epoch = m->agreed.engine == ENGINE_RAFT ? 1 : 0,
+			       .versions_above = m->agreed.versions_above };
+}
+
 static bool carries_release(const struct raft_message *message)
 {
 	return message->type == MEMBERSHIP_QUESTION || message->type == MEMBERSHIP_REPORT;

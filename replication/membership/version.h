@@ -34,6 +34,12 @@ bool version_refuses(const struct membership *m, uint8_t node);
 /* Returns whether the agreed state has a view whose version is below the floor. */
 bool version_withholds_view(const struct membership *m);
 
+/*
+ * Returns what the shards get in place of a withheld view. It has no members, and precedes every
+ * other view. A Raft shard needs it to bootstrap, and the other founders may need its vote.
+ */
+struct view version_empty_view(const struct membership *m);
+
 /* Notes the release that the message announces. Returns false if the message is refused. */
 bool version_admits(struct membership *m, const struct membership_event *ev);
 

@@ -76,10 +76,10 @@ uint64_t raft_shard_size(const struct replica_config *config)
 	return layout(config, NULL, &p);
 }
 
-/* set_copies: as the view asks for; who knows none yet commits no update. */
+/* A node commits no update until it has a view with members. */
 static void set_copies(struct replica *r)
 {
-	uint8_t copies = r->view.epoch == 0 ? NODES_MAX : r->view.copies_min;
+	uint8_t copies = r->view.members == 0 ? NODES_MAX : r->view.copies_min;
 
 	raft_set_copies(raft_shard_of(r)->raft, copies);
 }

@@ -450,7 +450,7 @@ static void see_installed(struct sim *s, uint8_t node)
 	for (uint16_t shard = 0; epoch != n->epoch && shard < s->plan.shards; shard++) {
 		const struct view *v = replica_view(sim_node_replica(s, node, shard));
 
-		if (v->epoch != 0)
+		if (view_write_set(v) != 0) /* version_empty_view lets no node serve */
 			check_same(s, node, v);
 	}
 	s->service.leases += lease_ns > n->lease_ns;

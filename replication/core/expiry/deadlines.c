@@ -116,7 +116,7 @@ static bool has_all_records(struct replica *r, uint64_t now_ns)
 
 	if (o->is_refuted && is_majority(r, heard))
 		return true;
-	if (r->view.epoch == 0 || !r->linked)
+	if (r->view.members == 0 || !r->linked)
 		return false;
 	if (o->wait_end_ns == 0)
 		o->wait_end_ns = now_ns + RECORDS_HELLOS * r->config.hello_ns;
