@@ -20,7 +20,7 @@ void deferred_remove(struct replica *r)
 	q->count--;
 }
 
-static void remove_expired(struct replica *r)
+void deferred_remove_expired(struct replica *r)
 {
 	struct deferred_queue *q = &raft_shard_of(r)->deferred;
 
@@ -34,7 +34,6 @@ void deferred_add(struct replica *r, struct request_id request_id, const uint8_t
 	struct deferred_queue *q = &raft_shard_of(r)->deferred;
 	struct deferred_update *u;
 
-	remove_expired(r);
 	if (q->count == DEFERRED_UPDATES_MAX || bytes > sizeof(u->data))
 		return;
 	for (uint32_t i = 0; i < q->count; i++) {
@@ -50,11 +49,10 @@ void deferred_add(struct replica *r, struct request_id request_id, const uint8_t
 	memcpy(u->data, data, bytes);
 }
 
-const struct deferred_update *deferred_next(struct replica *r)
+const struct deferred_update *deferred_next(const struct replica *r)
 {
 	struct raft_shard *rs = raft_shard_of(r);
 	struct deferred_queue *q = &rs->deferred;
 
-	remove_expired(r);
 	return q->count != 0 && q->served_index != raft_last(rs->raft) ? update_at(q, 0) : NULL;
 }

@@ -33,9 +33,11 @@ void deferred_add(struct replica *r, struct request_id request_id, const uint8_t
 		  uint32_t bytes);
 
 /* Returns the oldest update, or NULL if there is none or the queue has had the latest entry. */
-const struct deferred_update *deferred_next(struct replica *r);
+const struct deferred_update *deferred_next(const struct replica *r);
 
 /* Removes the oldest update. Its data stays valid until the next deferred_add. */
 void deferred_remove(struct replica *r);
+
+void deferred_remove_expired(struct replica *r);
 
 #endif

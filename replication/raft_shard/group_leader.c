@@ -45,6 +45,8 @@ struct group_terms replica_group_terms(const struct replica *r)
 	t.entries_max =
 		(uint32_t)min_u64(left_of(raft_shard_open_max(&r->config), t.last - t.applied),
 				  left_of(rs->room_to, t.last));
+	if (shard_request_has_deferred_turn(r))
+		t.entries_max = 0;
 	if (rs->backlog_max != 0)
 		bytes = min_u64(bytes, rs->backlog_max);
 	t.entries_limit =

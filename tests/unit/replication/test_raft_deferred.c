@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A leader whose store admits one update at a time shares its log with the followers' clients. */
+#include "replication/core/txn/replica_group.h"
 #include "tests/unit/replication/raft_shard_rig.h"
 
 #define CLIENTS 60u
@@ -91,12 +92,78 @@ static void the_queue_drains_once_there_is_space(void **state)
 	rig_end();
 }
 
+/* Returns an idle leader whose store has no space for another entry. */
+static struct replica *begin_crowded(void)
+{
+	rig_adjust = NULL;
+	rig_begin(3, 7, 0);
+	rig_run(500);
+	assert_true(rig_leader() >= 0);
+	raft_shard_set_room(rig.node[rig_leader()].r, 0);
+	return rig.node[rig_leader()].r;
+}
+
+/* Delivers a follower's command for one key. Returns whether the leader has appended an entry. */
+static bool forward(struct replica *leader, struct command c)
+{
+	static struct actions actions;
+	static uint64_t request;
+	const uint64_t last = raft_last(replica_raft(leader));
+	uint8_t data[RAFT_ENTRY_BYTES_MAX];
+	struct raft_message m = { .type = RAFT_SHARD_FORWARD, .payload = data };
+	const struct event ev = { .kind = EVENT_RAFT, .raft = &m };
+
+	c.request_id = (struct request_id) { 1, ++request };
+	c.key = (const uint8_t *)"A";
+	c.key_bytes = 1;
+	m.payload_bytes = (uint16_t)shard_apply_encode(data, &c);
+	assert_true(shard_apply_decode(data, m.payload_bytes, &c));
+	actions.count = 0;
+	shard_request_on_forward(leader, &ev, &actions);
+	return raft_last(replica_raft(leader)) != last;
+}
+
+static void an_update_with_a_large_value_is_not_queued(void **state)
+{
+	const struct reference payload = { .name = { 1, 1 }, .bytes = 100000 };
+	struct replica *leader = begin_crowded();
+	uint8_t value[META_REFERENCE_BYTES];
+
+	(void)state;
+	reference_encode(value, &payload);
+	assert_false(forward(leader, (struct command) { .type = WIRE_PUT,
+							.flags = RAFT_SHARD_META,
+							.value = value,
+							.value_bytes = sizeof(value) }));
+	assert_int_equal(raft_shard_of(leader)->deferred.count, 0);
+	rig_end();
+}
+
+static void only_an_expiry_or_a_delete_passes_the_queue(void **state)
+{
+	const struct command put = { .type = WIRE_PUT };
+	struct replica *leader = begin_crowded();
+
+	(void)state;
+	assert_false(forward(leader, put));
+	raft_shard_set_room(leader, 100);
+	assert_false(forward(leader, put));
+	assert_int_equal(replica_group_terms(leader).entries_max, 0);
+	assert_true(forward(leader, (struct command) { .type = WIRE_EXPIRE, .expected = 1 }));
+	assert_true(forward(leader, (struct command) { .type = WIRE_DEL }));
+	assert_int_equal(raft_shard_of(leader)->deferred.count, 1);
+	assert_int_equal(replica_deadline_ns(leader), 0);
+	rig_end();
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(a_follower_is_served_beside_a_busy_leader),
 		cmocka_unit_test(the_leader_is_served_beside_a_busy_follower),
 		cmocka_unit_test(the_queue_drains_once_there_is_space),
+		cmocka_unit_test(an_update_with_a_large_value_is_not_queued),
+		cmocka_unit_test(only_an_expiry_or_a_delete_passes_the_queue),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
