@@ -73,6 +73,7 @@ def refuses_to_start(lab, recovery):
                   ("CAIRN-0203", "set [cluster] id ="))
     before = len(log_of(recovery))
     lab.error("CAIRN-0518", 1, "lab", "start", 0)
+    until(lambda: re.search("gave_up .*\n", log_of(recovery)[before:]), 10, "cairnd gives up")
     output = log_of(recovery)[before:]
     expect(f"gave_up id={error}" in output and fix in output,
            f"the log lacks the error or its fix: {output}")
