@@ -153,7 +153,7 @@ static bool install(struct sequencer *q, enum record_stage stage)
 		p->installed++;
 	p->lacks = p->installed < p->count;
 	q->shards->fence.blocks_views = p->lacks && !role.unverified;
-	return !p->lacks && p->persist_seq <= q->shards->log->durable;
+	return !p->lacks && shards_is_durable(q->shards, p->persist_seq);
 }
 
 static bool release(struct sequencer *q)

@@ -54,6 +54,14 @@ uint32_t shards_durable(struct shards *s)
 	return did;
 }
 
+bool shards_is_durable(const struct shards *s, uint64_t seq)
+{
+	for (uint16_t i = 0; i < s->base->shard_count; i++)
+		if (s->durable_delivered[i] < seq)
+			return false;
+	return true;
+}
+
 uint32_t shards_tick(struct shards *s)
 {
 	uint32_t did = 0;

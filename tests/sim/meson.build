@@ -274,6 +274,8 @@ if not meson.is_cross_build()
   test('sim_lost_checkpoint', cairn_sim, suite: 'sim', args: ['--seed', '77120270312405'])
   # An upgraded founder withholds its first view, and shard 0 needs its vote.
   test('sim_withheld_view', cairn_sim, suite: 'sim', args: ['--seed', '1001784985'])
+  # The parts of a sequence record are flushed before the record of a new clock (D-LOGGED).
+  test('sim_parts_before_clock', cairn_sim, suite: 'sim', args: ['--seed', '1009681328'])
   test('sim_hot', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,
     args: ['--only', 'hot', '--seeds', '8', '--combined-min', '1000'])
   test('sim_settings', python, suite: 'sim', args: [files('settings.py'), cairn_sim])
