@@ -24,13 +24,6 @@ static inline bool command_is_cancellation(const struct command *c)
 void cancel_command(struct command *c);
 
 /*
- * Proposes a command that has waited for its key's entry `e`, which may be NULL. If the cluster is
- * full and the command would enlarge the key, proposes its cancellation instead (request.c).
- */
-void shard_request_decide(struct replica *r, struct command *c, const struct entry *e,
-			  struct actions *a);
-
-/*
  * Replaces the update's entry with its cancellation. Does nothing unless all data nodes are
  * reachable and have sent a HELLO in their current incarnation.
  */

@@ -6,6 +6,7 @@
 #include "replication/core/txn/replica_group.h"
 #include "replication/raft_shard/expiry.h"
 #include "replication/raft_shard/group.h"
+#include "replication/raft_shard/proposal.h"
 
 #define MEMORY_SHARE 4u /* of a follower's log in memory, which must hold a whole group */
 
@@ -45,7 +46,7 @@ struct group_terms replica_group_terms(const struct replica *r)
 	t.entries_max =
 		(uint32_t)min_u64(left_of(raft_shard_open_max(&r->config), t.last - t.applied),
 				  left_of(rs->room_to, t.last));
-	if (shard_request_has_deferred_turn(r))
+	if (proposal_has_deferred_turn(r))
 		t.entries_max = 0;
 	if (rs->backlog_max != 0)
 		bytes = min_u64(bytes, rs->backlog_max);

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Validates and dispatches messages from other nodes, and exchanges HELLOs. */
+#include "replication/raft_shard/proposal.h"
 #include "replication/raft_shard/raft_shard_priv.h"
 
 #define HELLO_STATE 47u /* offset of the flags below */
@@ -201,7 +202,7 @@ void shard_peer_on_raft(struct replica *r, const struct event *ev, struct action
 	    is_from_exited(r, ev->header))
 		return;
 	if (m->type == RAFT_SHARD_FORWARD) {
-		shard_request_on_forward(r, ev, a);
+		proposal_on_forward(r, ev, a);
 		return;
 	}
 	if (m->type >= RAFT_TYPE_USER)

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A leader whose store admits one update at a time shares its log with the followers' clients. */
 #include "replication/core/txn/replica_group.h"
+#include "replication/raft_shard/proposal.h"
 #include "tests/unit/replication/raft_shard_rig.h"
 
 #define CLIENTS 60u
@@ -119,7 +120,7 @@ static bool forward(struct replica *leader, struct command c)
 	m.payload_bytes = (uint16_t)shard_apply_encode(data, &c);
 	assert_true(shard_apply_decode(data, m.payload_bytes, &c));
 	actions.count = 0;
-	shard_request_on_forward(leader, &ev, &actions);
+	proposal_on_forward(leader, &ev, &actions);
 	return raft_last(replica_raft(leader)) != last;
 }
 
