@@ -16,10 +16,30 @@ void sim_outage_reset(struct sim *s)
 	s->outage = (struct sim_outage) { 0 };
 }
 
+static bool is_majority(const struct sim *s, uint8_t nodes)
+{
+	uint8_t electorate = s->outage.electorate;
+
+	return 2 * __builtin_popcount(nodes & electorate) > __builtin_popcount(electorate);
+}
+
+/* A node reports no clock until its peers have confirmed its identity. */
+static uint8_t confirmed_nodes(const struct sim *s)
+{
+	uint8_t set = 0;
+
+	for (uint8_t n = 0; n < s->plan.nodes; n++)
+		if (s->node[n].up && !s->node[n].worker[0].worker->base.apart)
+			set |= sim_bit(n);
+	return set;
+}
+
 void sim_outage_on_view(struct sim *s, const struct view *v)
 {
 	s->outage.timekeepers = v->members | (sim_is_raft(s) ? v->witnesses : 0);
 	s->outage.electorate = s->outage.timekeepers | v->homes;
+	if (s->outage.step == OUTAGE_BEGUN && !is_majority(s, confirmed_nodes(s)))
+		s->outage.has_lacked_clocks = true;
 }
 
 /* ---- outages under load ---------------------------------------------------------------------- */
@@ -104,7 +124,7 @@ static bool has_right_majority(const struct sim *s, bool has_fault)
 
 	if (has_fault && o->fault != WALL_FAULT_NONE)
 		right &= o->fault == WALL_FAULT_UNSET ? 0 : (uint8_t) ~(1u << o->faulty_node);
-	return 2 * __builtin_popcount(right) > __builtin_popcount(o->electorate);
+	return is_majority(s, right);
 }
 
 /*
@@ -153,8 +173,8 @@ void sim_outage_check(struct sim *s, uint16_t shard, const struct client_complet
 	const struct sim_outage *o = &s->outage;
 	int64_t run_ms = 2 * (int64_t)((s->now_ns - o->planned_ns) / MS) + LATE_MS;
 	int64_t exact_ms = (int64_t)SIM_PROBE_TTL_MS - (int64_t)o->skipped_ms;
-	bool must_count = o->was_datable && has_right_majority(s, !o->is_fault_before) &&
-			  sim_edits_wall_is_set(s);
+	bool has_clocks = has_right_majority(s, !o->is_fault_before) && !o->has_lacked_clocks;
+	bool must_count = o->was_datable && has_clocks && sim_edits_wall_is_set(s);
 	int64_t most_ms = must_count ? exact_ms + LATE_MS : SIM_PROBE_TTL_MS;
 	int64_t left_ms = done->status == STATUS_OK ? done->number : 0;
 	bool was_written = s->restart.written >> shard & 1;

@@ -36,6 +36,7 @@ struct sim_outage {
 	bool is_fault_before; /* the clocks are wrong before the outage instead of after it */
 	uint8_t faulty_node;
 	bool may_lack_record;
+	bool has_lacked_clocks; /* a later view was agreed while most clocks could not report */
 	bool was_datable; /* a majority of right clocks was in contact when the nodes crashed */
 };
 

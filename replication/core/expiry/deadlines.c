@@ -125,12 +125,16 @@ static bool has_all_records(struct replica *r, uint64_t now_ns)
 
 void deadlines_count_outage(struct replica *r, uint64_t now_ns)
 {
+	uint64_t majority_ms;
+
 	if (!r->outage.is_pending || !r->limits.has_wall || !has_all_records(r, now_ns))
 		return;
+	majority_ms = wall_ms(r, present(r) | r->view.homes, now_ns);
 	deadlines_update_writers(r, now_ns);
-	outage_count(&r->outage, &r->clocks, wall_ms(r, present(r) | r->view.homes, now_ns),
-		     now_ns);
-	refresh_record(r, now_ns);
+	outage_count(&r->outage, &r->clocks, majority_ms, now_ns);
+	/* The old record stays valid until a write, and lets a later peer count the outage. */
+	if (majority_ms != 0 || !r->view.read_only)
+		refresh_record(r, now_ns);
 	report_by(r, now_ns);
 }
 

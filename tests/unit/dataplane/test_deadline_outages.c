@@ -209,6 +209,35 @@ static void an_outage_of_a_majority_counts(void **state)
 	end();
 }
 
+/* Node 0 resumes alone, so its clock is no majority. It accepts no writes until node 1 returns. */
+static void an_outage_counts_when_the_second_clock_returns(void **state)
+{
+	struct view v = { .epoch = 2, .members = 1, .recovered = 1, .homes = 3, .read_only = true };
+
+	begin(state);
+	assert_int_equal(put_for("k", EDIT_IN, 100000), STATUS_OK);
+	for (uint8_t n = 0; n < RIG_NODES; n++)
+		rig_stop(n);
+	rig.now_ns += 60000 * MS;
+	rig_start(0);
+	v.incarnation[0] = rig.node[0].sb.incarnation;
+	v.since[0] = v.epoch;
+	rig_install(&v);
+	rig_turn(1000 * MS);
+	assert_false(replica_at(0)->outage.is_pending);
+
+	rig_start(1);
+	v.epoch++;
+	v.members = v.recovered = 3;
+	v.read_only = false;
+	v.incarnation[1] = rig.node[1].sb.incarnation;
+	v.since[1] = v.epoch;
+	rig_install(&v);
+	rig_turn(100 * MS);
+	expect("k", "7", 1, 38700, 38950);
+	end();
+}
+
 /* Two nodes could serve while they still wait for the record of the third. */
 static void no_read_precedes_the_count(void **state)
 {
@@ -335,6 +364,7 @@ int main(void)
 		cmocka_unit_test(a_restart_of_one_node_is_no_outage),
 		BOTH(an_unset_clock_dates_no_outage),
 		cmocka_unit_test(an_outage_of_a_majority_counts),
+		cmocka_unit_test(an_outage_counts_when_the_second_clock_returns),
 		cmocka_unit_test_prestate(no_read_precedes_the_count, &raft),
 		BOTH(clean_restarts_keep_elapsed_time),
 		BOTH(a_ttl_runs_out_in_a_crash_loop),
