@@ -171,6 +171,17 @@ int node_damage_replace_log(const struct node_worker *w, const char *path, uint6
 	return rc;
 }
 
+static int restart_as_suspect(const struct node_worker *w, const char *path, uint64_t missing)
+{
+	log_event(LOG_LEVEL_WARNING, "log_replaced",
+		  "file=\"%s\" batches=%llu meaning=\"the log is shorter than when the node "
+		  "stopped, so it is probably an older copy\" action=\"restarting to compare it "
+		  "with the other nodes\"",
+		  path, (unsigned long long)missing);
+	node_trust_revoke(w->node);
+	return -ERESTART;
+}
+
 /* Flushed writes have vanished although the machine has not stopped (node_evidence.c). */
 static int check_extent(const struct node_worker *w, const char *path)
 {
@@ -180,6 +191,8 @@ static int check_extent(const struct node_worker *w, const char *path)
 	if (missing == 0 || w->sb.forgot || w->node->forgot)
 		return 0;
 	peers = has_data_peers(w->node, true);
+	if (node_evidence_take_clean_stop(w))
+		return peers ? restart_as_suspect(w, path, missing) : 0;
 	log_event(peers ? LOG_LEVEL_WARNING : LOG_LEVEL_ERROR, "log_shortened",
 		  "file=\"%s\" batches=%llu meaning=\"the log lacks writes that the previous "
 		  "process had flushed\" action=\"%s\" cure=\"check the disk. To restore older "

@@ -3,7 +3,8 @@
  * The files that concern evidence of lost writes (replication/membership/evidence.h).
  *
  * - Each worker publishes the durable length of its log in the runtime directory, before it
- *   acknowledges a write. After a crash of the process, a shorter log is known to be stale.
+ *   acknowledges a write. After a crash of the process, a shorter log is known to be stale. After
+ *   a clean stop it is only suspect, because an operator may have restored all nodes' disks.
  * - When an operator requests a rejoin, the next start moves the logs to a subdirectory and
  *   replaces them with empty ones. The request is removed last, so an interrupted start repeats
  *   the work. The node never deletes that subdirectory.
@@ -28,6 +29,7 @@ struct node_extent {
 	_Alignas(THREAD_LINE_BYTES) _Atomic uint64_t extent;
 	uint64_t cluster, disk_id;
 	char boot[NODE_BOOT_BYTES];
+	bool has_stopped; /* cleanly */
 };
 
 #define EXTENTS_BYTES (WORKERS_MAX * sizeof(struct node_extent))
@@ -73,6 +75,15 @@ uint64_t node_evidence_missing_batches(const struct node_worker *w)
 	return e->extent - min_u64(e->extent, extent);
 }
 
+bool node_evidence_take_clean_stop(const struct node_worker *w)
+{
+	struct node_extent *e = &w->node->extents[w->index];
+
+	if (e->has_stopped)
+		e->extent = 0;
+	return e->has_stopped;
+}
+
 static void publish_extents(struct node *node)
 {
 	for (uint16_t i = 0; node->extents && i < node->worker_count; i++) {
@@ -82,6 +93,7 @@ static void publish_extents(struct node *node)
 		e->extent = wal_extent(worker_wal(w->worker));
 		e->cluster = w->sb.cluster;
 		e->disk_id = w->sb.disk_id;
+		e->has_stopped = false;
 		node_boot_name(e->boot);
 	}
 }
@@ -90,9 +102,9 @@ void node_evidence_end(struct node *node)
 {
 	if (!node->extents)
 		return;
-	/* After a clean stop, an operator may restore older copies of all nodes' disks. */
 	if (node->step == NODE_STEP_RUN && node->should_stop())
-		memset(node->extents, 0, EXTENTS_BYTES);
+		for (uint16_t i = 0; i < node->worker_count; i++)
+			node->extents[i].has_stopped = true;
 	munmap(node->extents, EXTENTS_BYTES);
 	node->extents = NULL;
 }

@@ -203,6 +203,7 @@ void node_keys_stop(struct node *node);
 /* node_trust.c. Begin before the superblocks advance, and end after the workers have stopped. */
 void node_trust_begin(struct node *node);
 void node_trust_watch(struct node *node);
+void node_trust_revoke(const struct node *node);
 void node_trust_end(struct node *node);
 
 /* Returns the kernel's boot ID, or "". */
@@ -221,6 +222,8 @@ void node_evidence_watch(struct node *node);
 void node_evidence_end(struct node *node);
 _Atomic uint64_t *node_evidence_extent(const struct node_worker *w);
 uint64_t node_evidence_missing_batches(const struct node_worker *w);
+/* Returns whether batches went missing after a clean stop. If so, the next start accepts that. */
+bool node_evidence_take_clean_stop(const struct node_worker *w);
 
 /* Replaces a log with an empty, stale one. It is quarantined first, unless ret_kept is NULL. */
 int node_damage_empty_log(const struct node_worker *w, const char *path, char *ret_kept);

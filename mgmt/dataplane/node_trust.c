@@ -5,7 +5,8 @@
  * directory. The mark is 0 until the process stops cleanly, and then the length of its logs.
  *
  * The next process trusts the disk if the machine has not booted since, or if it finds logs of that
- * length. In any other case the disk is suspect, so the file needs no flush.
+ * length. In any other case the disk is suspect, so the file needs no flush. A process that finds
+ * a shortened log (node_evidence.c) empties the file and restarts.
  */
 #include <inttypes.h>
 #include <stdio.h>
@@ -87,6 +88,14 @@ void node_trust_watch(struct node *node)
 	if (!node->is_trust_recorded && control_status(node->control, &status) &&
 	    !(status.suspects & 1u << status.node))
 		write_file(node, 0);
+}
+
+void node_trust_revoke(const struct node *node)
+{
+	FILE *f = open_file(node, "we");
+
+	if (f)
+		(void)fclose(f);
 }
 
 void node_trust_end(struct node *node)

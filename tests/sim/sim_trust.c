@@ -24,9 +24,14 @@ void sim_trust_on_crash(struct sim *s, uint8_t node)
 void sim_trust_on_start(struct sim *s, uint8_t node)
 {
 	struct sim_node *n = &s->node[node];
+	bool was_unclean = n->incarnation != 0 && (n->suspect || n->previous_life == 0);
+	/*
+	 * A real node suspects a copy of a running disk (node_trust.c, node_evidence.c). Only
+	 * lossy_disks = 1 relies on that, so the other seeds leave the detection to its peers.
+	 */
+	bool is_suspect_copy = n->old && s->plan.lossy_disks;
 
-	n->suspect =
-		s->plan.service.on && n->incarnation != 0 && (n->suspect || n->previous_life == 0);
+	n->suspect = s->plan.service.on && (was_unclean || is_suspect_copy);
 	s->overlaps.suspect_starts += n->suspect;
 	if (n->suspect)
 		sim_trace(s, "the disk of node %u is suspect", node);

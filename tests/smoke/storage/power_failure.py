@@ -52,6 +52,13 @@ def reboot_all(lab):
         forget_boot(lab, node)
 
 
+def stop_all(lab):
+    await_trust(lab, 0, 1, 2)
+    for pid in [lab.pid("cairnd", node) for node in range(3)]:
+        os.kill(pid, signal.SIGTERM)
+    until(lambda: not any(lab.pid("cairnd", node) for node in range(3)), 30, "the nodes stop")
+
+
 def start(lab, *nodes):
     for node in nodes:
         started = lab.ctl("lab", "start", node, "-w", "100ms")
@@ -103,11 +110,19 @@ def lossy(lab):
         got = lab.ctl("kv", "get", "k", "--node", node, code=0).out
         expect(got.strip() == "ACKNOWLEDGED", f"node {node} has the write: {got!r}")
 
+    note("node 0 gets an older log after a clean stop, without a reboot")
+    await_write(lab, "NEWER THAN THE COPY")
+    stop_all(lab)
+    lose_tail(lab, 0, "NEWER THAN THE COPY")
+    start(lab, 0)
+    until(lambda: trust_file(lab, 0).read_text() == "", 30, "node 0 suspects its disk")
+    start(lab, 1, 2)
+    lab.serving()
+    got = lab.ctl("kv", "get", "k", "--node", 0, code=0).out
+    expect(got.strip() == "NEWER THAN THE COPY", f"node 0 has the write again: {got!r}")
+
     note("a clean stop and a reboot cause no wait")
-    await_trust(lab, 0, 1, 2)
-    for pid in [lab.pid("cairnd", node) for node in range(3)]:
-        os.kill(pid, signal.SIGTERM)
-    until(lambda: not any(lab.pid("cairnd", node) for node in range(3)), 30, "the nodes stop")
+    stop_all(lab)
     reboot_all(lab)
     start(lab, 0, 2)
     await_write(lab, "after a clean reboot")
