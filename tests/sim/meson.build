@@ -276,6 +276,14 @@ if not meson.is_cross_build()
   test('sim_withheld_view', cairn_sim, suite: 'sim', args: ['--seed', '1001784985'])
   # The parts of a sequence record are flushed before the record of a new clock (D-LOGGED).
   test('sim_parts_before_clock', cairn_sim, suite: 'sim', args: ['--seed', '1009681328'])
+  # Both members of a view that is still uncommitted lose the end of their logs.
+  test('sim_proposed_view', cairn_sim, suite: 'sim', args: ['--seed', '77120270410675'])
+  # Two nodes take turns to copy large values at a low rate.
+  test('sim_slow_receivers', cairn_sim, suite: 'sim', args: ['--seed', '77120270410981'])
+  # One of two data nodes resumes alone after an outage.
+  test('sim_lone_clock', cairn_sim, suite: 'sim', args: ['--seed', '77120270500788'])
+  # With lossy_disks = 1, no running peer remembers a node that starts from an older copy.
+  test('sim_unnoticed_copy', cairn_sim, suite: 'sim', args: ['--seed', '77120270501407'])
   test('sim_hot', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,
     args: ['--only', 'hot', '--seeds', '8', '--combined-min', '1000'])
   test('sim_settings', python, suite: 'sim', args: [files('settings.py'), cairn_sim])

@@ -15,6 +15,7 @@
 #define VERIFY_EVENTS  64u	     /* between two looks at the invariants */
 #define PHASE_BOUND_NS 1000000000ull /* when healthy, all ends within this */
 #define SLOW_FADES_NS  8000000000ull
+#define LARGE_KEYS_MAX 8u /* keys whose large values a state transfer is expected to copy */
 #define TRANSFER_BYTES (128ull << 10) /* sessions and keys that any state transfer may copy */
 #define QUIET_LOOK_NS  500000ull
 #define UPLOAD_IDLE_NS                                                            \
@@ -356,7 +357,9 @@ uint64_t sim_recovery_bound_ns(const struct sim *s)
 	uint64_t rate = s->plan.worker.join_bytes_per_s;
 	/* Lease renewals outlast the faults, and each Raft snapshot pass only halves their rate. */
 	uint64_t passes = sim_is_raft(s) && s->plan.lease_tick_ns != 0 ? 3 : 1;
-	uint64_t pass_bytes = TRANSFER_BYTES + sim_ballast_transfer_bytes(&s->plan);
+	uint64_t large_keys = s->plan.large_ppm != 0 ? min_u64(s->plan.keys, LARGE_KEYS_MAX) : 0;
+	uint64_t pass_bytes = TRANSFER_BYTES + large_keys * s->plan.large_bytes_max +
+			      sim_ballast_transfer_bytes(&s->plan);
 
 	if (rate != 0)
 		ns += s->plan.nodes * passes * pass_bytes * 1000000000ull / rate;

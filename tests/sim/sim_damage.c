@@ -46,6 +46,8 @@ static bool survives_loss(const struct sim *s, uint8_t node)
 	/* A leader may promote a learner before it can know of the damage. */
 	if (!sim_quorum_survives_promotion(s, (uint8_t)~sim_bit(node)))
 		return false;
+	if (!sim_quorum_survives_next_view(s, (uint8_t)~sim_bit(node)))
+		return false;
 	/* The operator restores the number of copies by replacing the disk. */
 	return exemption == EXEMPT_NONE || exemption == EXEMPT_FEW_COPIES;
 }

@@ -256,6 +256,20 @@ bool sim_quorum_survives_promotion(const struct sim *s, uint8_t nodes)
 	return can_elect(s, SIM_GROUP_VIEW, &conf, nodes);
 }
 
+bool sim_quorum_survives_next_view(const struct sim *s, uint8_t nodes)
+{
+	uint8_t intact = nodes & intact_disks(s);
+
+	for (uint8_t n = 0; !sim_is_raft(s) && n < s->plan.nodes; n++) {
+		const struct sim_image *image = sim_image_of(s, n);
+		bool is_proposed = image->revision > s->service.newest.revision;
+
+		if (is_proposed && image->members != 0 && !(image->members & intact))
+			return false;
+	}
+	return true;
+}
+
 void sim_quorum_note_damage(struct sim *s, uint8_t node)
 {
 	uint8_t intact;

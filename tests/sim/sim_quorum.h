@@ -27,6 +27,9 @@ enum sim_exemption sim_quorum_exemption(const struct sim *s, uint8_t nodes);
 /* Test whether `nodes` could still elect a leader if the view service's learners became voters. */
 bool sim_quorum_survives_promotion(const struct sim *s, uint8_t nodes);
 
+/* Test whether `nodes` include an intact member of every Hermes view that may yet be committed. */
+bool sim_quorum_survives_next_view(const struct sim *s, uint8_t nodes);
+
 /* Raise the seed's level if the other intact disks are no majority. Reads the disks itself. */
 void sim_quorum_note_damage(struct sim *s, uint8_t node);
 
