@@ -179,6 +179,8 @@ static int restart_as_suspect(const struct node_worker *w, const char *path, uin
 		  "with the other nodes\"",
 		  path, (unsigned long long)missing);
 	node_trust_revoke(w->node);
+	/* The file also tells cairnd that this is no crash. */
+	node_floor_write(w->node, w->node->incarnation, false);
 	return -ERESTART;
 }
 

@@ -72,10 +72,12 @@ void node_trust_begin(struct node *node)
 	/* A later incarnation than the file's was suspect, or its file has been lost. */
 	bool is_current = read_file(node, &file) && file.disk_id == sb->disk_id &&
 			  file.incarnation >= sb->incarnation;
-	bool is_new = node->incarnation == 1;
+	bool is_new = node->incarnation == 1, is_watched;
 
 	node_boot_name(boot);
-	node->is_suspect = !is_new && !(is_current && strcmp(file.boot, boot) == 0);
+	/* The published lengths would show a shortened log, unless the number of logs changes. */
+	is_watched = is_current && strcmp(file.boot, boot) == 0 && !node_workers_change(node);
+	node->is_suspect = !is_new && !is_watched;
 	node->clean_mark = is_current ? file.mark : 0;
 	if (!node->is_suspect)
 		write_file(node, 0);

@@ -120,6 +120,9 @@ def lossy(lab):
     lab.serving()
     got = lab.ctl("kv", "get", "k", "--node", 0, code=0).out
     expect(got.strip() == "NEWER THAN THE COPY", f"node 0 has the write again: {got!r}")
+    logs = pathlib.Path(lab.dir, "node0", "cairnd.log").read_text(errors="replace")
+    expect(" log_replaced " in logs, "node 0 logs the reason")
+    expect(" dataplane_died " not in logs.partition(" log_replaced ")[2], "cairnd sees no crash")
 
     note("a clean stop and a reboot cause no wait")
     stop_all(lab)
