@@ -417,15 +417,19 @@ static uint8_t raft_append_witnesses(const struct raft *r)
 	return r->conf.witnesses | before.witnesses;
 }
 
-/* Returns the last index that a quorum would hold if the witnesses had the entire log. */
+/*
+ * Returns the last index that would commit if the witnesses had the entire log. A new leader
+ * ignores missing copies, because it can add a data node only after a quorum holds its first entry.
+ */
 static uint64_t quorum_with_witnesses(const struct raft *r)
 {
 	uint8_t complete = raft_append_witnesses(r) | raft_bit(r->config.node);
-	uint64_t value[NODES_MAX];
+	uint64_t value[NODES_MAX], quorum;
 
 	for (uint8_t i = 0; i < NODES_MAX; i++)
 		value[i] = complete & raft_bit(i) ? r->last : r->peers[i].match;
-	return raft_kth(r, value);
+	quorum = raft_kth(r, value);
+	return r->settled ? raft_append_copied(r, value, quorum) : quorum;
 }
 
 /* raft_append_shown: the last entry that a witness may see now. */
@@ -438,7 +442,7 @@ static uint64_t raft_append_shown(const struct raft *r)
 	/* Nor what nobody has that stays, when the leader has to go. */
 	if (!(r->conf.voters & raft_bit(r->config.node)))
 		limit = min_u64(limit, raft_append_held(r));
-	/* A witness cannot relay a stripped entry, so it gets one only to complete a quorum. */
+	/* A witness cannot relay a stripped entry, so it gets one only to commit it. */
 	if (r->config.strip && limit > r->commit)
 		limit = min_u64(limit, max_u64(r->commit, quorum_with_witnesses(r)));
 	return limit;

@@ -184,6 +184,43 @@ static void witness_gets_no_write_that_lacks_a_quorum(void **state)
 	rig_end();
 }
 
+/* Node 0 is down while the leader appends a write that needs two copies, and is then lost. */
+static void witness_gets_no_write_that_lacks_copies(void **state)
+{
+	(void)state;
+	start_with_relay(3, true);
+	raft_set_copies(rig.node[1].raft, 2);
+	rig_run(ELECTION);
+	rig_crash(0);
+	rig_run(ELECTION);
+	assert_int_not_equal(rig_propose(1, "on the leader"), 0);
+	rig_run(ELECTION);
+	rig_crash(1);
+	rig_restart(0);
+	rig_run(20 * ELECTION);
+	assert_int_equal(rig_leader(), 0);
+	assert_true(raft_ready(rig.node[0].raft));
+	rig_end();
+}
+
+static void witness_gets_the_write_when_one_copy_suffices(void **state)
+{
+	uint64_t index;
+
+	(void)state;
+	start_with_relay(3, true);
+	raft_set_copies(rig.node[1].raft, 2);
+	rig_run(ELECTION);
+	rig_crash(0);
+	index = rig_propose(1, "on the leader");
+	rig_run(ELECTION);
+	assert_true(raft_commit(rig.node[1].raft) < index);
+	raft_set_copies(rig.node[1].raft, 1);
+	rig_run(2 * HEARTBEAT);
+	assert_int_equal(raft_commit(rig.node[1].raft), index);
+	rig_end();
+}
+
 /* Node 0 is the anchor, and node 1 leads. */
 static void start_with_anchor(void)
 {
@@ -266,6 +303,8 @@ int main(void)
 		cmocka_unit_test(silent_stalled_leader_is_replaced_early),
 		cmocka_unit_test(learner_relays_a_snapshot),
 		cmocka_unit_test(witness_gets_no_write_that_lacks_a_quorum),
+		cmocka_unit_test(witness_gets_no_write_that_lacks_copies),
+		cmocka_unit_test(witness_gets_the_write_when_one_copy_suffices),
 		cmocka_unit_test(witness_relays_across_seals),
 		cmocka_unit_test(witness_relays_the_entries_that_it_has_in_full),
 		cmocka_unit_test(who_leaves_has_no_more),
