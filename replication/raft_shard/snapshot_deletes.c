@@ -75,18 +75,32 @@ void snapshot_deletes_fill_hellos(const struct replica *r, struct actions *a)
 			fill_hello(r, (uint8_t)__builtin_ctz(x->to), &x->message);
 }
 
+/*
+ * The receiver may have turned to a new leader, whose admission does not count this node's pinned
+ * tombstones. They could fill the store before the pass times out.
+ */
+static void on_receiver_hello(struct replica *r, uint32_t incarnation, uint64_t id, uint64_t index)
+{
+	struct raft_shard *rs = raft_shard_of(r);
+	struct snapshot_send *v = &rs->send;
+
+	if (incarnation == v->to_incarnation && id == v->start)
+		v->needless = max_u64(v->needless, index);
+	else if (r->limits.crowded && !raft_shard_leads(rs))
+		v->active = false;
+}
+
 void snapshot_deletes_on_hello(struct replica *r, const struct event *ev)
 {
 	const struct wire_header *h = ev->header;
 	uint64_t id = ev->message->id, index = ev->message->hello.index;
 	struct snapshot_receive *p = &raft_shard_of(r)->receive;
-	struct snapshot_send *v = &raft_shard_of(r)->send;
+	const struct snapshot_send *v = &raft_shard_of(r)->send;
 
 	if (h->cluster != r->config.cluster || index > RAFT_INDEX_MAX)
 		return;
-	if (v->active && h->from == v->to && h->from_incarnation == v->to_incarnation &&
-	    id == v->start)
-		v->needless = max_u64(v->needless, index);
+	if (v->active && h->from == v->to)
+		on_receiver_hello(r, h->from_incarnation, id, index);
 	if (p->active && h->from == p->donor && h->from_incarnation == p->donor_incarnation &&
 	    (id & ~HELLO_CROWDED) == (p->start | HELLO_DONOR)) {
 		p->deletes.donor_applied = index;

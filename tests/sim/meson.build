@@ -286,6 +286,8 @@ if not meson.is_cross_build()
   test('sim_unnoticed_copy', cairn_sim, suite: 'sim', args: ['--seed', '77120270501407'])
   # A Raft leader loses its disk while it has writes that the other data node lacks.
   test('sim_witness_ahead', cairn_sim, suite: 'sim', args: ['--seed', '3993'])
+  # A former leader pins tombstones for a receiver that has turned to its successor.
+  test('sim_abandoned_donor', cairn_sim, suite: 'sim', args: ['--seed', '77120270602958'])
   test('sim_hot', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,
     args: ['--only', 'hot', '--seeds', '8', '--combined-min', '1000'])
   test('sim_settings', python, suite: 'sim', args: [files('settings.py'), cairn_sim])
