@@ -230,7 +230,7 @@ static void witness_with_a_lost_entry_abstains(void **state)
 	rig_lead(0);
 	rig_run(4 * HEARTBEAT);
 	records = rig.node[0].records_count;
-	raft_set_copies(core(0), 2);
+	raft_set_commit_max(core(0), raft_commit(core(0)));
 	rig_isolate(1);
 	rig_propose(0, "never committed");
 	rig_run(8 * HEARTBEAT);
