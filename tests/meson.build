@@ -147,6 +147,7 @@ unit_tests = [
   {'name': 'raft_snapshot_deletes', 'deps': replication_dep, 'rigs': ['raft_shard']},
   {'name': 'raft_tiebreaker', 'deps': replication_dep, 'rigs': ['raft_shard']},
   {'name': 'raft_order', 'deps': replication_dep, 'rigs': ['raft_shard']},
+  {'name': 'raft_snapshot_sessions', 'deps': replication_dep, 'rigs': ['raft_shard']},
   {'name': 'raft_deferred', 'deps': replication_dep, 'rigs': ['raft_shard']},
   {'name': 'raft_empty_view', 'deps': replication_dep, 'rigs': ['raft_shard']},
   {'name': 'raft_throttle', 'deps': replication_dep, 'rigs': ['raft_shard']},

@@ -78,7 +78,7 @@ mutant_units = ['bundle', 'judge', 'feed', 'replicated_log', 'log_repair', 'log_
   'membership_founding',
   'raft_tiebreaker', 'membership_version', 'membership_voters', 'membership_trust', 'raft_suspect',
   'service_quota', 'service_release',
-  'raft_snapshot_deletes', 'raft_tally',
+  'raft_snapshot_deletes', 'raft_snapshot_sessions', 'raft_tally',
   'raft_witness', 'record', 'replica', 'salvage', 'scan', 'scrub', 'service', 'service_late',
   'service_rivals', 'service_survivors', 'service_tombstones', 'service_versions', 'service_wait',
   'key_order', 'range', 'flush_guard', 'service_notices',
