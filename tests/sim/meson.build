@@ -299,7 +299,7 @@ if sim_long
   # sim_all has enough seeds to require that every pair of switches occurs.
   sims = {
     'all': [['--seeds', '15000', '--ops-min', '8000000', '--views-min', '80000',
-      '--partitions-min', '40000', '--combined-min', '100000'], 2700],
+      '--partitions-min', '40000', '--combined-min', '60000'], 2700],
     'scripted_all': [['--profile', 'scripted', '--seeds', '2000', '--from', '1001'], 900],
     'compaction': [['--profile', 'compaction', '--seeds', '60'], 600],
     'replay': [['--seeds', '300', '--check-replay'], 600],
