@@ -82,7 +82,10 @@ bool proposal_needs_verdict(const struct replica *r, const uint8_t *data, uint32
 
 static bool fits_reserve(const struct replica *r, const uint8_t *data, uint32_t bytes)
 {
-	return r->space == SPACE_LOW && raft_shard_unapplied(r) < r->limits.reserve_updates &&
+	const bool has_reserve =
+		r->space == SPACE_LOW && raft_shard_unapplied(r) < r->limits.reserve_updates;
+
+	return has_reserve &&
 	       (proposal_uses_reserve(r, data, bytes) || proposal_needs_verdict(r, data, bytes));
 }
 
@@ -125,11 +128,11 @@ bool proposal_append(struct replica *r, struct request_id request_id, bool new_k
 	struct raft_shard *rs = raft_shard_of(r);
 	struct recent *recent = recent_of(rs, request_id);
 	struct raft_event ev = { .kind = RAFT_EVENT_PROPOSE, .data = data, .bytes = bytes };
+	const bool is_recent = recent->request_id.client == request_id.client &&
+			       recent->request_id.request == request_id.request;
 	uint64_t index;
 
-	if (recent->request_id.client == request_id.client &&
-	    recent->request_id.request == request_id.request && recent->index > rs->applied &&
-	    recent->term == raft_term(rs->raft))
+	if (is_recent && recent->index > rs->applied && recent->term == raft_term(rs->raft))
 		return true;
 	if (!has_capacity(r, new_key, data, bytes))
 		return false;
