@@ -18,6 +18,7 @@ void deferred_remove(struct replica *r)
 	must(q->count != 0);
 	q->first = (q->first + 1) % DEFERRED_UPDATES_MAX;
 	q->count--;
+	q->unopposed -= q->unopposed != 0;
 }
 
 void deferred_remove_expired(struct replica *r)
@@ -49,10 +50,31 @@ void deferred_add(struct replica *r, struct request_id request_id, const uint8_t
 	memcpy(u->data, data, bytes);
 }
 
-const struct deferred_update *deferred_next(const struct replica *r)
+const struct deferred_update *deferred_oldest(const struct replica *r)
 {
-	struct raft_shard *rs = raft_shard_of(r);
-	struct deferred_queue *q = &rs->deferred;
+	struct deferred_queue *q = &raft_shard_of(r)->deferred;
 
-	return q->count != 0 && q->served_index != raft_last(rs->raft) ? update_at(q, 0) : NULL;
+	return q->count != 0 ? update_at(q, 0) : NULL;
+}
+
+bool deferred_has_turn(const struct replica *r)
+{
+	const struct raft_shard *rs = raft_shard_of(r);
+
+	return rs->deferred.unopposed != 0 || rs->deferred.served_index != raft_last(rs->raft);
+}
+
+/* Every update of the leader's own clients is retried within one interval. */
+void deferred_tick(struct replica *r, bool may_proceed)
+{
+	struct deferred_queue *q = &raft_shard_of(r)->deferred;
+
+	if (!may_proceed || deferred_has_turn(r)) {
+		q->yield_ends_ns = 0;
+	} else if (q->yield_ends_ns == 0) {
+		q->yield_ends_ns = r->now_ns + pending_interval_ns(r);
+	} else if (r->now_ns >= q->yield_ends_ns) {
+		q->yield_ends_ns = 0;
+		q->unopposed = q->count;
+	}
 }

@@ -2,7 +2,8 @@
 /*
  * Forwarded updates for which the leader's log had no capacity. The leader's own clients retry
  * sooner than a follower does, and would otherwise take every entry that becomes available. The
- * queue gets every second such entry.
+ * queue gets every second such entry. If no other update claims the entry in between, the queued
+ * updates proceed without waiting again.
  *
  * An update in the queue is equivalent to a frame that the network has delayed. It can be dropped
  * at any time, because the follower repeats it.
@@ -24,7 +25,9 @@ struct deferred_update {
 
 struct deferred_queue {
 	uint32_t first, count;
-	uint64_t served_index; /* the latest log entry that came from this queue */
+	uint32_t unopposed;	/* how many of the oldest updates no longer wait for their turn */
+	uint64_t served_index;	/* the latest log entry that came from this queue */
+	uint64_t yield_ends_ns; /* until when an available entry is left to others; 0: none is */
 	struct deferred_update update[DEFERRED_UPDATES_MAX];
 };
 
@@ -32,8 +35,14 @@ struct deferred_queue {
 void deferred_add(struct replica *r, struct request_id request_id, const uint8_t *data,
 		  uint32_t bytes);
 
-/* Returns the oldest update, or NULL if there is none or the queue has had the latest entry. */
-const struct deferred_update *deferred_next(const struct replica *r);
+/* Returns the oldest update, or NULL if there is none. */
+const struct deferred_update *deferred_oldest(const struct replica *r);
+
+/* Returns whether the next entry is the queue's, provided that it has an update. */
+bool deferred_has_turn(const struct replica *r);
+
+/* Times the others' turn. `may_proceed` says whether the log has capacity for the oldest update. */
+void deferred_tick(struct replica *r, bool may_proceed);
 
 /* Removes the oldest update. Its data stays valid until the next deferred_add. */
 void deferred_remove(struct replica *r);

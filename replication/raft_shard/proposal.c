@@ -199,17 +199,35 @@ static bool screen_forward(struct replica *r, const uint8_t *data, uint32_t byte
 	return true;
 }
 
-bool proposal_has_deferred_turn(const struct replica *r)
+static bool has_deferred_capacity(const struct replica *r)
 {
-	const struct deferred_update *u = deferred_next(r);
+	const struct deferred_update *u = deferred_oldest(r);
 
 	return u && has_capacity(r, true, u->data, u->bytes);
+}
+
+bool proposal_has_deferred_turn(const struct replica *r)
+{
+	return has_deferred_capacity(r) && deferred_has_turn(r);
+}
+
+void proposal_tick(struct replica *r)
+{
+	deferred_remove_expired(r);
+	deferred_tick(r, has_deferred_capacity(r));
+}
+
+uint64_t proposal_deadline_ns(const struct replica *r)
+{
+	if (!has_deferred_capacity(r))
+		return UINT64_MAX;
+	return deferred_has_turn(r) ? 0 : raft_shard_of(r)->deferred.yield_ends_ns;
 }
 
 void proposal_append_deferred(struct replica *r, struct actions *a)
 {
 	struct raft_shard *rs = raft_shard_of(r);
-	const struct deferred_update *u = deferred_next(r);
+	const struct deferred_update *u = deferred_oldest(r);
 	const uint64_t last = raft_last(rs->raft);
 	struct command c;
 

@@ -32,6 +32,10 @@ bool proposal_append_in_turn(struct replica *r, struct request_id request_id, bo
 bool proposal_has_deferred_turn(const struct replica *r);
 void proposal_append_deferred(struct replica *r, struct actions *a);
 
+/* Runs the timers of the deferred queue. */
+void proposal_tick(struct replica *r);
+uint64_t proposal_deadline_ns(const struct replica *r);
+
 /*
  * Proposes a command that has waited for its key's entry `e`, which may be NULL. If the cluster is
  * full and the command would enlarge the key, proposes its cancellation instead.

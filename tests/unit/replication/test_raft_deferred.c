@@ -157,6 +157,20 @@ static void only_an_expiry_or_a_delete_passes_the_queue(void **state)
 	rig_end();
 }
 
+static void an_idle_leader_proposes_the_whole_queue(void **state)
+{
+	struct replica *leader = begin_crowded();
+	const uint64_t last = raft_last(replica_raft(leader));
+
+	(void)state;
+	for (uint32_t i = 0; i < DEFERRED_UPDATES_MAX; i++)
+		assert_false(forward(leader, (struct command) { .type = WIRE_PUT }));
+	raft_shard_set_room(leader, 100);
+	rig_run((uint32_t)(pending_interval_ns(leader) / 1000000) + 3);
+	assert_int_equal(raft_last(replica_raft(leader)), last + DEFERRED_UPDATES_MAX);
+	rig_end();
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -165,6 +179,7 @@ int main(void)
 		cmocka_unit_test(the_queue_drains_once_there_is_space),
 		cmocka_unit_test(an_update_with_a_large_value_is_not_queued),
 		cmocka_unit_test(only_an_expiry_or_a_delete_passes_the_queue),
+		cmocka_unit_test(an_idle_leader_proposes_the_whole_queue),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
