@@ -288,6 +288,10 @@ if not meson.is_cross_build()
   test('sim_witness_ahead', cairn_sim, suite: 'sim', args: ['--seed', '3993'])
   # A former leader pins tombstones for a receiver that has turned to its successor.
   test('sim_abandoned_donor', cairn_sim, suite: 'sim', args: ['--seed', '77120270602958'])
+  # Forwarded updates are still queued when a Raft leader becomes idle.
+  test('sim_idle_queue', cairn_sim, suite: 'sim', args: ['--seed', '77120270721751'])
+  # Most nodes are upgraded while the cluster version is still below the floor.
+  test('sim_premature_upgrade', cairn_sim, suite: 'sim', args: ['--seed', '77120270710387'])
   test('sim_hot', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,
     args: ['--only', 'hot', '--seeds', '8', '--combined-min', '1000'])
   test('sim_settings', python, suite: 'sim', args: [files('settings.py'), cairn_sim])

@@ -2,6 +2,7 @@
 #include "tests/sim/sim_availability.h"
 
 #include "replication/core/slot.h"
+#include "replication/membership/version.h"
 #include "replication/replica_inspect.h"
 #include "tests/sim/sim.h"
 #include "tests/sim/sim_quorum.h"
@@ -293,6 +294,33 @@ static void excuse(struct sim *s, uint64_t *counter, const char *reason)
 	schedule_review(s);
 }
 
+/*
+ * An upgraded node does not serve while the cluster version is below the floor, and the upgrade
+ * command refuses such a cluster (CAIRN-0954). The remedy is to upgrade the remaining nodes.
+ * Returns whether any of them restarts.
+ */
+static bool finish_premature_upgrade(struct sim *s)
+{
+	uint8_t outdated = 0;
+	bool is_premature = false;
+
+	for (uint8_t n = 0; n < s->plan.nodes; n++) {
+		if (!s->node[n].up)
+			continue;
+		if (sim_node_release(s, n) != RELEASE_CURRENT)
+			outdated |= sim_bit(n);
+		else
+			is_premature |= version_withholds_view(sim_service_membership(s, n));
+	}
+	if (!is_premature || outdated == 0)
+		return false;
+	sim_trace(s, "the operator upgrades nodes %02x", outdated);
+	for (uint8_t n = 0; n < s->plan.nodes; n++)
+		if (outdated & sim_bit(n))
+			sim_service_restart(s, n);
+	return true;
+}
+
 static void review_check(struct sim *s)
 {
 	uint64_t *const counters[] = {
@@ -322,7 +350,9 @@ static void review_check(struct sim *s)
 		excuse(s, &s->overlaps.exempt_evidence,
 		       "a node has evidence of a loss, and waits for an absent standby");
 	} else if (s->now_ns - s->availability.start_ns > sim_recovery_bound_ns(s)) {
-		report(s);
+		if (!finish_premature_upgrade(s))
+			report(s);
+		s->availability.start_ns = s->now_ns;
 	}
 }
 

@@ -459,6 +459,20 @@ static void see_installed(struct sim *s, uint8_t node)
 	sim_verify_view(s, node);
 }
 
+const struct membership *sim_service_membership(const struct sim *s, uint8_t node)
+{
+	return worker_membership(host(s, node));
+}
+
+void sim_service_restart(struct sim *s, uint8_t node)
+{
+	struct sim_node *n = &s->node[node];
+
+	n->retired = true;
+	n->disk_error_ns = min_u64(n->disk_error_ns, s->now_ns + 1 + s->plan.service.spawn_ns);
+	s->fault_due_ns = min_u64(s->fault_due_ns, n->disk_error_ns);
+}
+
 /* see_wish: the process is to end, and to begin again above an incarnation. */
 static void see_wish(struct sim *s, uint8_t node)
 {
@@ -467,11 +481,9 @@ static void see_wish(struct sim *s, uint8_t node)
 
 	if (n->retired || !worker_wants_restart(host(s, node), &above))
 		return;
-	n->retired = true;
 	n->floor = (uint32_t)max_u64(n->floor, above);
 	n->told |= worker_has_forgotten(host(s, node));
-	n->disk_error_ns = min_u64(n->disk_error_ns, s->now_ns + 1 + s->plan.service.spawn_ns);
-	s->fault_due_ns = min_u64(s->fault_due_ns, n->disk_error_ns);
+	sim_service_restart(s, node);
 	sim_trace(s, "node %u requests a restart above incarnation %u", node, n->floor);
 }
 

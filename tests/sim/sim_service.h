@@ -95,6 +95,12 @@ void sim_service_started(struct sim *s, uint8_t node);
 void sim_service_look(struct sim *s, uint8_t node);
 void sim_service_cut_short(struct sim *s, uint8_t node); /* it crashes in the middle of a round */
 
+/* Returns the view service of a running node. */
+const struct membership *sim_service_membership(const struct sim *s, uint8_t node);
+
+/* Makes a running node stop and start again, as its daemon would. */
+void sim_service_restart(struct sim *s, uint8_t node);
+
 /* sim_service_explain: why the cluster is not whole. */
 void sim_service_explain(const struct sim *s, char *out, size_t bytes);
 
