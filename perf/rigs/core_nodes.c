@@ -84,6 +84,7 @@ static void configure(struct config *c, const struct core_nodes_options *o, uint
 	config_defaults(c);
 	c->node_id = n;
 	c->cluster_id = CORE_CLUSTER;
+	c->cluster_reads = o->confirms_reads ? CONFIG_READS_CONFIRMED : CONFIG_READS_LEASE;
 	c->net_port = CORE_PORT;
 	c->net_address = (struct config_net_address) { target_node_addr(n, 0).ip, 24 };
 	c->memory_keys_max = o->keys * 5 / 4 + 1024;

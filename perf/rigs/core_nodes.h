@@ -27,6 +27,8 @@ struct core_nodes_options {
 	 * NULL. Worker N has its port on network N. Use only core_nodes_drain to poll them.
 	 */
 	uint16_t workers;
+
+	bool confirms_reads; /* instead of serving them under a lease */
 };
 
 /*

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * The training load for profile-guided optimisation (mgmt/tuning). It mixes operations, sizes and
- * batch lengths, unlike any published benchmark. The linker replaces the clocks and the source of
- * randomness, so that every run yields the same profile.
+ * The training load for profile-guided optimisation (mgmt/tuning). It mixes operations, sizes,
+ * batch lengths and read modes, unlike any published benchmark. The linker replaces the clocks and
+ * the source of randomness, so that every run yields the same profile.
  */
 #include <stdio.h>
 #include <stdlib.h>
@@ -82,12 +82,10 @@ static void submit(struct client_core *c, uint8_t server, uint64_t now_ns)
 	must(client_core_submit(c, &op, now_ns) == STATUS_OK);
 }
 
-static void exchange(struct client_core *c, struct netdev *port, struct core_nodes *nodes)
+static void send_requests(struct client_core *c, struct netdev *port, uint64_t now_ns)
 {
 	const struct frame_addr self = target_client_addr(0, CLIENT_PORT);
-	uint64_t now_ns = idle_clock_ns();
 	struct netdev_buf buf;
-	struct frame_info info;
 
 	client_core_tick(c, now_ns);
 	for (;;) {
@@ -105,6 +103,16 @@ static void exchange(struct client_core *c, struct netdev *port, struct core_nod
 		netdev_send(port, &buf, 1);
 	}
 	netdev_free(port, &buf, 1);
+}
+
+static void exchange(struct client_core *c, struct netdev *port, struct core_nodes *nodes)
+{
+	const struct frame_addr self = target_client_addr(0, CLIENT_PORT);
+	uint64_t now_ns = idle_clock_ns();
+	struct netdev_buf buf;
+	struct frame_info info;
+
+	send_requests(c, port, now_ns);
 	for (uint8_t node = 0; node < CORE_NODES; node++)
 		core_nodes_serve(nodes, node);
 	for (; netdev_receive(port, &buf, 1) != 0; netdev_free(port, &buf, 1))
@@ -129,7 +137,23 @@ static void run_round(struct client_core *c, struct netdev *port, struct core_no
 	}
 }
 
-static void run_client(struct core_nodes *nodes, const struct credential *credential)
+/* Returns whether a node responds to a read before its peers have run. */
+static bool reads_alone(struct client_core *c, struct netdev *port, struct core_nodes *nodes)
+{
+	const struct client_op op = { .type = WIRE_GET,
+				      .server = core_nodes_reader(nodes),
+				      .key = (const uint8_t *)"app/absent",
+				      .key_bytes = sizeof("app/absent") - 1 };
+	uint64_t now_ns = idle_clock_ns();
+
+	must(client_core_submit(c, &op, now_ns) == STATUS_OK);
+	send_requests(c, port, now_ns);
+	core_nodes_serve(nodes, op.server);
+	return memory_port_waiting(port) != 0;
+}
+
+static void run_client(struct core_nodes *nodes, bool confirms_reads,
+		       const struct credential *credential)
 {
 	static const uint8_t seed[CRYPTO_SECRET_BYTES];
 	const struct client_core_config config = { .cluster = CORE_CLUSTER,
@@ -155,8 +179,27 @@ static void run_client(struct core_nodes *nodes, const struct credential *creden
 	 */
 	for (uint32_t round = 0; round < LONE_ROUNDS; round++)
 		run_round(c, port, nodes, 1);
+	/* The profile must include the code of the intended read mode. */
+	must(reads_alone(c, port, nodes) != confirms_reads);
 	free(secure);
 	free(memory);
+}
+
+static void run_cluster(enum membership_engine engine, bool confirms_reads,
+			const struct key_board *board, const struct credential *credential)
+{
+	const struct core_nodes_options options = { .engine = engine,
+						    .keys = 2ull * KEYS,
+						    .key_board = board,
+						    .confirms_reads = confirms_reads };
+	struct core_nodes *nodes;
+	struct problem p;
+
+	tick_ns = 50000; /* the idle start must not dominate the profile */
+	must(core_nodes_start(&options, &nodes, &p) == 0);
+	tick_ns = 2000;
+	run_client(nodes, confirms_reads, credential);
+	core_nodes_stop(nodes);
 }
 
 int main(void)
@@ -179,16 +222,8 @@ int main(void)
 	keyring_finish(&keys);
 	key_board_post(&board, &keys);
 	for (size_t i = 0; i < ARRAY_LEN(engines); i++) {
-		const struct core_nodes_options options = { engines[i], 2ull * KEYS, NULL, &board,
-							    0 };
-		struct core_nodes *nodes;
-		struct problem p;
-
-		tick_ns = 50000; /* the idle start must not dominate the profile */
-		must(core_nodes_start(&options, &nodes, &p) == 0);
-		tick_ns = 2000;
-		run_client(nodes, &keys.client[0].credential);
-		core_nodes_stop(nodes);
+		run_cluster(engines[i], false, &board, &keys.client[0].credential);
+		run_cluster(engines[i], true, &board, &keys.client[0].credential);
 	}
 	return 0;
 }
