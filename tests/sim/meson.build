@@ -292,6 +292,8 @@ if not meson.is_cross_build()
   test('sim_idle_queue', cairn_sim, suite: 'sim', args: ['--seed', '77120270721751'])
   # Most nodes are upgraded while the cluster version is still below the floor.
   test('sim_premature_upgrade', cairn_sim, suite: 'sim', args: ['--seed', '77120270710387'])
+  # The memory held for hosted databases grows, and a shadow is short of space for one poll.
+  test('sim_held_memory', cairn_sim, suite: 'sim', args: ['--seed', '77120270801311'])
   test('sim_hot', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,
     args: ['--only', 'hot', '--seeds', '8', '--combined-min', '1000'])
   test('sim_settings', python, suite: 'sim', args: [files('settings.py'), cairn_sim])

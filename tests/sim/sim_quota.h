@@ -19,6 +19,7 @@ struct sim_quota {
 	uint32_t failed_life[NODES_MAX]; /* sim_node.lives at its last report */
 	bool lagged;			 /* before the current poll; see lags() */
 	uint64_t live_bytes;		 /* in the log before the current poll */
+	uint64_t held_bytes;		 /* of its memory for hosted databases, at the same time */
 };
 
 /* Returns whether all nodes have enforced the quota since that time. */
