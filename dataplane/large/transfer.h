@@ -62,6 +62,7 @@ struct transfer {
 	uint32_t crc;			/* running checksum */
 	uint64_t began_ns, received_ns; /* start of REPLICATING; time of the last progress */
 	uint64_t retry_ns;		/* when to repeat the request or offer */
+	uint64_t wait_ns;		/* FETCHING: large.wait_ns at the last request */
 	uint64_t yielded_ns;   /* FETCHING: when it last yielded to other transfers, or 0 */
 	uint64_t grace_end_ns; /* REPLICATING: end of the grace period after reaching a majority */
 	struct wire_header header; /* header and source of the saved message */
