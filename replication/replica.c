@@ -457,7 +457,7 @@ void replica_set_wall(struct replica *r, int64_t offset_ms, uint64_t now_ns)
 {
 	r->limits.has_wall = true;
 	r->limits.wall_offset_ms = offset_ms;
-	deadlines_count_outage(r, now_ns);
+	deadlines_on_wall(r, now_ns);
 }
 
 /* ---- recovery -------------------------------------------------------------------------------- */

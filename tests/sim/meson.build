@@ -294,6 +294,10 @@ if not meson.is_cross_build()
   test('sim_premature_upgrade', cairn_sim, suite: 'sim', args: ['--seed', '77120270710387'])
   # The memory held for hosted databases grows, and a shadow is short of space for one poll.
   test('sim_held_memory', cairn_sim, suite: 'sim', args: ['--seed', '77120270801311'])
+  # Many large values are in flight during a short partition.
+  test('sim_shared_backoff', cairn_sim, suite: 'sim', args: ['--seed', '77120270811831'])
+  # After an outage, one wall clock is behind and the node with the deciding clock starts late.
+  test('sim_late_clock', cairn_sim, suite: 'sim', args: ['--seed', '77120270808851'])
   test('sim_hot', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,
     args: ['--only', 'hot', '--seeds', '8', '--combined-min', '1000'])
   test('sim_settings', python, suite: 'sim', args: [files('settings.py'), cairn_sim])

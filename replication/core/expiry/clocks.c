@@ -7,19 +7,26 @@
 #define LINEAGE_MAX 64u /* older generations are assumed to be in the lineage */
 #define SLACK_MS    100 /* an older clock that leads its successor by less is not worth a slot */
 
-/*
- * Return a lower bound of a clock's reading. Any clock but this process's own is slowed by twice
- * the drift, because it may run slow while the local clock runs fast.
- */
+static uint64_t passed_ns(uint64_t since_ns, uint64_t now_ns)
+{
+	return since_ns != 0 && now_ns > since_ns ? now_ns - since_ns : 0;
+}
+
+uint64_t clocks_least_passed_ns(const struct clocks *c, uint64_t since_ns, uint64_t now_ns)
+{
+	uint64_t passed = passed_ns(since_ns, now_ns), ppm = min_u64(2 * c->drift_ppm, PPM);
+
+	return passed - passed / PPM * ppm - (passed % PPM * ppm + PPM - 1) / PPM;
+}
+
+/* Return a lower bound of a clock's reading. */
 static uint64_t extrapolate_ns(const struct clocks *c, uint8_t node, const struct steady_clock *s,
 			       uint64_t since_ns, uint64_t now_ns)
 {
-	uint64_t passed = since_ns != 0 && now_ns > since_ns ? now_ns - since_ns : 0;
-	uint64_t ppm = node == c->node && s->generation == c->generation
-			       ? 0
-			       : min_u64(2 * c->drift_ppm, PPM);
+	bool is_own = node == c->node && s->generation == c->generation;
+	uint64_t passed =
+		is_own ? passed_ns(since_ns, now_ns) : clocks_least_passed_ns(c, since_ns, now_ns);
 
-	passed -= passed / PPM * ppm + (passed % PPM * ppm + PPM - 1) / PPM;
 	return min_u64(s->ns + passed, DEADLINE_MS_MAX * NSEC_PER_MSEC);
 }
 
@@ -263,12 +270,10 @@ static void read_walls(const struct clocks *c, uint8_t nodes, uint64_t own_ms, u
 	}
 }
 
-uint64_t clocks_wall_ms(const struct clocks *c, uint8_t nodes, uint64_t own_ms, uint64_t within_ns,
-			uint64_t now_ns)
+uint64_t clocks_majority_ms(const uint64_t ms[NODES_MAX], uint8_t nodes)
 {
-	uint64_t ms[NODES_MAX] = { 0 }, best = 0;
+	uint64_t best = 0;
 
-	read_walls(c, nodes, own_ms, within_ns, now_ns, ms);
 	for (uint8_t n = 0; n < NODES_MAX; n++) {
 		int reached = 0;
 
@@ -278,6 +283,15 @@ uint64_t clocks_wall_ms(const struct clocks *c, uint8_t nodes, uint64_t own_ms, 
 			best = max_u64(best, ms[n]);
 	}
 	return best;
+}
+
+uint64_t clocks_wall_ms(const struct clocks *c, uint8_t nodes, uint64_t own_ms, uint64_t within_ns,
+			uint64_t now_ns)
+{
+	uint64_t ms[NODES_MAX] = { 0 };
+
+	read_walls(c, nodes, own_ms, within_ns, now_ns, ms);
+	return clocks_majority_ms(ms, nodes);
 }
 
 uint64_t clocks_agreed_ms(const struct clocks *c, uint8_t nodes, uint64_t own_ms,

@@ -68,6 +68,12 @@ struct clocks {
  * log recovery.
  */
 
+/*
+ * Return the least time that another clock has measured between two local times. It is slowed by
+ * twice the drift, because that clock may run slow while the local one runs fast.
+ */
+uint64_t clocks_least_passed_ns(const struct clocks *c, uint64_t since_ns, uint64_t now_ns);
+
 /* Set the nodes that may still commit new TTLs. Those whose clock can stop are held. */
 void clocks_set_writers(struct clocks *c, uint8_t writers, uint64_t now_ns);
 
@@ -100,6 +106,9 @@ bool clocks_bound_precedes(const struct clocks_bound *b, const struct deadline *
  */
 int64_t clocks_bound_left_ms(const struct clocks_bound *b, const struct deadline *d,
 			     uint64_t now_ns);
+
+/* Return the time that a majority of `nodes` has reached. `ms` is 0 for all other nodes. */
+uint64_t clocks_majority_ms(const uint64_t ms[NODES_MAX], uint8_t nodes);
 
 /*
  * Return the wall-clock time that a majority of `nodes` has reached, or 0 if too few have reported

@@ -106,12 +106,11 @@ static void refresh_record(struct replica *r, uint64_t now_ns)
 }
 
 /*
- * A majority would suffice, but one wrong wall clock in it would hide the outage. The members alone
- * may not even be a majority of the clocks.
+ * A majority would suffice, but one wrong wall clock in it would hide the outage from the first
+ * reads. The members alone may not even be a majority of the clocks.
  */
-static bool has_all_records(struct replica *r, uint64_t now_ns)
+static bool has_all_records(struct replica *r, uint8_t heard, uint64_t now_ns)
 {
-	uint8_t heard = clocks_reporting(&r->clocks, r->silent_ns, now_ns);
 	struct outage *o = &r->outage;
 
 	if (o->is_refuted && is_majority(r, heard))
@@ -125,17 +124,29 @@ static bool has_all_records(struct replica *r, uint64_t now_ns)
 
 void deadlines_count_outage(struct replica *r, uint64_t now_ns)
 {
-	uint64_t majority_ms;
+	struct outage *o = &r->outage;
 
-	if (!r->outage.is_pending || !r->limits.has_wall || !has_all_records(r, now_ns))
+	if (!o->is_pending || !r->limits.has_wall)
 		return;
-	majority_ms = wall_ms(r, present(r) | r->view.homes, now_ns);
+	const uint8_t electorate = present(r) | r->view.homes;
+	const uint8_t heard = clocks_reporting(&r->clocks, r->silent_ns, now_ns);
+	const bool was_down = !o->is_refuted && is_majority(r, heard);
+
+	if (!has_all_records(r, heard, now_ns))
+		return;
 	deadlines_update_writers(r, now_ns);
-	outage_count(&r->outage, &r->clocks, majority_ms, now_ns);
+	outage_count(o, &r->clocks, was_down ? electorate : 0, now_ns);
 	/* The old record stays valid until a write, and lets a later peer count the outage. */
-	if (majority_ms != 0 || !r->view.read_only)
+	if (wall_ms(r, electorate, now_ns) != 0 || !r->view.read_only)
 		refresh_record(r, now_ns);
 	report_by(r, now_ns);
+}
+
+void deadlines_on_wall(struct replica *r, uint64_t now_ns)
+{
+	deadlines_update_writers(r, now_ns);
+	outage_note_wall(&r->outage, &r->clocks, r->config.node, own_wall_ms(r, now_ns), now_ns);
+	deadlines_count_outage(r, now_ns);
 }
 
 static void check_contact(struct replica *r, uint64_t now_ns)
@@ -152,12 +163,12 @@ static bool is_blank(const struct replica *r)
 {
 	const struct outage *o = &r->outage;
 
-	return o->is_pending && !o->is_refuted && o->record[r->config.node].bytes == 0;
+	return o->is_pending && !o->is_refuted && o->own.bytes == 0;
 }
 
 uint16_t deadlines_record(struct replica *r, uint64_t now_ns, uint8_t *out)
 {
-	const struct outage_record *own = &r->outage.record[r->config.node];
+	const struct outage_record *own = &r->outage.own;
 
 	check_contact(r, now_ns);
 	if (r->outage.has_contact)
@@ -176,6 +187,7 @@ bool deadlines_recover(struct replica *r, const uint8_t *in, uint16_t bytes)
 	if (!clocks_merge(&r->clocks, r->config.node, in, bytes, 0))
 		return false;
 	outage_store(&r->outage, r->config.node, in, bytes, load_u64(in));
+	r->outage.own = r->outage.record[r->config.node];
 	r->outage.is_refuted = load_u64(in) == 0;
 	r->outage.news = r->clocks.revision;
 	return true;
@@ -284,7 +296,7 @@ enum status deadlines_refusal(const struct replica *r, const struct wire_message
 static struct wire_message make_report(struct replica *r)
 {
 	const struct outage *o = &r->outage;
-	const struct outage_record *own = &o->record[r->config.node];
+	const struct outage_record *own = &o->own;
 	struct wire_message m = { .type = WIRE_CLOCKS, .value = r->packed_clocks };
 
 	check_contact(r, r->now_ns);
@@ -329,6 +341,7 @@ static void note_outage(struct replica *r, uint8_t from, const struct wire_messa
 	o->counted &= (uint8_t)~replica_bit(from);
 	if (!(m->clocks.flags & CLOCKS_PENDING))
 		o->counted |= replica_bit(from);
+	outage_note_wall(o, &r->clocks, from, load_u64(m->value), r->now_ns);
 	if (!o->is_pending)
 		return;
 	if (m->clocks.flags & CLOCKS_DATED)

@@ -43,7 +43,7 @@ static bool has_shifted(struct outage *o, const struct clocks *c, uint64_t wall_
 void outage_refresh(struct outage *o, struct clocks *c, uint64_t wall_ms, uint64_t tolerance_ms,
 		    uint64_t now_ns)
 {
-	struct outage_record *own = &o->record[c->node];
+	struct outage_record *own = &o->own;
 	bool was_dated = own->bytes != 0;
 
 	own->bytes = 0;
@@ -57,16 +57,31 @@ void outage_refresh(struct outage *o, struct clocks *c, uint64_t wall_ms, uint64
 	o->news = c->revision + o->redated;
 }
 
-void outage_count(struct outage *o, struct clocks *c, uint64_t wall_ms, uint64_t now_ns)
+/* Returns the time that a majority of the electorate has reached by its readings, or 0. */
+static uint64_t measure_wall_ms(const struct outage *o, const struct clocks *c, uint64_t now_ns)
 {
+	uint64_t ms[NODES_MAX] = { 0 };
+
+	for (uint8_t n = 0; n < NODES_MAX; n++) {
+		const struct outage_reading *reading = &o->reading[n];
+
+		if ((o->electorate >> n & 1) && reading->wall_ms != 0)
+			ms[n] = reading->wall_ms +
+				clocks_least_passed_ns(c, reading->at_ns, now_ns) / NSEC_PER_MSEC;
+	}
+	return clocks_majority_ms(ms, o->electorate);
+}
+
+static void advance_clocks(struct outage *o, struct clocks *c, uint64_t now_ns)
+{
+	const uint64_t wall_ms = measure_wall_ms(o, c, now_ns);
 	const struct outage_record *end = o->record + NODES_MAX;
 	uint64_t latest_ms = 0;
 
-	o->is_pending = false;
 	for (const struct outage_record *record = o->record; record < end; record++)
 		if (record->bytes != 0)
 			latest_ms = max_u64(latest_ms, load_u64(record->data));
-	if (o->is_refuted || wall_ms <= latest_ms || wall_ms - latest_ms > OUTAGE_MAX_MS)
+	if (wall_ms <= latest_ms || wall_ms - latest_ms > OUTAGE_MAX_MS)
 		return;
 	o->counted_ms = wall_ms - latest_ms;
 	for (const struct outage_record *record = o->record; record < end; record++)
@@ -74,7 +89,28 @@ void outage_count(struct outage *o, struct clocks *c, uint64_t wall_ms, uint64_t
 			clocks_merge_later(c, record->data, record->bytes, o->counted_ms, now_ns);
 }
 
+void outage_note_wall(struct outage *o, struct clocks *c, uint8_t node, uint64_t wall_ms,
+		      uint64_t now_ns)
+{
+	struct outage_reading *reading = &o->reading[node];
+
+	if (wall_ms < OUTAGE_DATE_MIN_MS || (!o->is_pending && reading->wall_ms != 0))
+		return;
+	*reading = (struct outage_reading) { wall_ms, now_ns };
+	if (o->electorate >> node & 1) {
+		advance_clocks(o, c, now_ns);
+		c->revision++; /* a superseded clock returns without counting as a jump */
+	}
+}
+
+void outage_count(struct outage *o, struct clocks *c, uint8_t electorate, uint64_t now_ns)
+{
+	o->is_pending = false;
+	o->electorate = electorate;
+	advance_clocks(o, c, now_ns);
+}
+
 uint32_t outage_news(const struct outage *o, const struct clocks *c)
 {
-	return o->record[c->node].bytes != 0 ? o->news : c->revision + o->redated;
+	return o->own.bytes != 0 ? o->news : c->revision + o->redated;
 }

@@ -238,6 +238,63 @@ static void an_outage_counts_when_the_second_clock_returns(void **state)
 	end();
 }
 
+/* Nodes 0 and 1 resume without node 2, and the clock of node 1 is a year behind. */
+static void an_outage_counts_when_the_deciding_clock_returns(void **state)
+{
+	struct view v = { .epoch = 2, .members = 3, .recovered = 3, .homes = 7, .since = { 2, 2 } };
+
+	begin(state);
+	assert_int_equal(put_for("old", EDIT_IN, 100000), STATUS_OK);
+	for (uint8_t n = 0; n < RIG_NODES; n++)
+		rig_stop(n);
+	rig.now_ns += 60000 * MS;
+	wall_at_0_ms[1] -= YEAR_MS;
+	for (uint8_t n = 0; n < RIG_NODES; n++) {
+		rig_start(n);
+		v.incarnation[n] = rig.node[n].sb.incarnation;
+	}
+	rig_stop(2);
+	if (*state)
+		v.members = v.recovered = 7;
+	rig_install(&v);
+	rig_turn(1000 * MS);
+	assert_int_equal(put_for("new", EDIT_IN, 100000), STATUS_OK);
+	expect("old", "7", 1, 98000, 100000);
+
+	rig_start(2);
+	v.epoch++;
+	v.shadows = 7 & ~v.members;
+	v.recovered = 0;
+	v.incarnation[2] = rig.node[2].sb.incarnation;
+	v.since[2] = v.epoch;
+	rig_install(&v);
+	rig_turn(100 * MS);
+	expect("old", "7", 1, 38700, 38950);
+	expect("new", "7", 1, 99800, 99950);
+	end();
+}
+
+/* Machines without a battery start in 1970. Only the first date of each clock counts. */
+static void an_outage_counts_when_the_clocks_are_set(void **state)
+{
+	begin(state);
+	assert_int_equal(put_for("old", EDIT_IN, 100000), STATUS_OK);
+	step_walls(-TODAY_MS);
+	power_cut(60000 * MS);
+	assert_int_equal(put_for("new", EDIT_IN, 100000), STATUS_OK);
+	expect("old", "7", 1, 99700, 100000);
+	step_walls(TODAY_MS);
+	rig_turn(100 * MS);
+	step_walls(YEAR_MS);
+	rig_turn(100 * MS);
+	expect("old", "7", 1, 39600, 39750);
+	expect("new", "7", 1, 99700, 99850);
+	power_cut(10000 * MS);
+	expect("old", "7", 1, 29400, 29700);
+	expect("new", "7", 1, 89500, 89800);
+	end();
+}
+
 /* Two nodes could serve while they still wait for the record of the third. */
 static void no_read_precedes_the_count(void **state)
 {
@@ -365,6 +422,8 @@ int main(void)
 		BOTH(an_unset_clock_dates_no_outage),
 		cmocka_unit_test(an_outage_of_a_majority_counts),
 		cmocka_unit_test(an_outage_counts_when_the_second_clock_returns),
+		BOTH(an_outage_counts_when_the_deciding_clock_returns),
+		BOTH(an_outage_counts_when_the_clocks_are_set),
 		cmocka_unit_test_prestate(no_read_precedes_the_count, &raft),
 		BOTH(clean_restarts_keep_elapsed_time),
 		BOTH(a_ttl_runs_out_in_a_crash_loop),
