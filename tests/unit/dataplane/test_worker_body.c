@@ -456,6 +456,23 @@ static void begin_all(struct worker *w, enum need need)
 	       transfer_begin(&w->large, &info, &h, &r, need));
 }
 
+static void transfers_back_off_together(void **state)
+{
+	struct large *l;
+	uint64_t silence_ns;
+
+	(void)state;
+	begin(2, ENGINE_HERMES);
+	rig_stop(1);
+	l = &rig.node[0].worker->large;
+	silence_ns = 4 * l->wait_ns;
+	begin_all(rig.node[0].worker, NEED_OFFERED);
+	assert_true(l->open >= 16);
+	rig_turn(silence_ns);
+	assert_in_range(l->wait_ns, silence_ns / 2, 2 * silence_ns);
+	rig_end();
+}
+
 /*
  * A lagging follower needs more bodies than there are slots. Clients and offers have their own
  * shares, but get slots only later, in whatever order they arrive.
@@ -848,6 +865,7 @@ int main(void)
 		cmocka_unit_test_prestate(a_start_with_less_memory, &raft),
 		cmocka_unit_test_prestate(over_many_laps, &raft),
 		cmocka_unit_test(repeated_offers_keep_the_timeout),
+		cmocka_unit_test(transfers_back_off_together),
 		cmocka_unit_test(abandoned_uploads_expire),
 		cmocka_unit_test(an_upload_ends_with_its_session),
 		cmocka_unit_test(all_transfer_slots_are_in_use),
