@@ -98,6 +98,14 @@ static void retain(struct steady_clock *kept, const struct steady_clock *all, ui
 	}
 }
 
+static bool is_retained(const struct steady_clock *kept, uint32_t generation)
+{
+	for (uint32_t i = 0; i < CLOCKS_PER_NODE; i++)
+		if (kept[i].generation == generation)
+			return true;
+	return false;
+}
+
 /* Merge a lower bound of one of the node's clocks. Call advance() first. */
 static void learn(struct clocks *c, uint8_t node, const struct steady_clock *bound)
 {
@@ -111,15 +119,19 @@ static void learn(struct clocks *c, uint8_t node, const struct steady_clock *bou
 		c->revision +=
 			bound->generation > s->generation || (bound->lineage & ~s->lineage) != 0;
 	}
+	uint64_t known_ns = s->ns;
+
 	if (bound->generation > s->generation) {
+		known_ns = s == all ? bound->ns : s[-1].ns; /* its successor has stood in for it */
 		memmove(s + 1, s, (size_t)(all + CLOCKS_PER_NODE - s) * sizeof(*s));
 		*s = *bound;
 	}
-	c->revision += bound->ns > s->ns + CLOCKS_JUMP_MS * NSEC_PER_MSEC;
 	s->ns = max_u64(s->ns, bound->ns);
 	s->lineage |= bound->lineage;
 	s->first_ms = min_u64(s->first_ms, bound->first_ms);
 	retain(c->steady[node], all, ARRAY_LEN(all));
+	c->revision += bound->ns > known_ns + CLOCKS_JUMP_MS * NSEC_PER_MSEC &&
+		       is_retained(c->steady[node], bound->generation);
 }
 
 /* Start this process's clock from the node's newest known one. Call advance() first. */

@@ -154,8 +154,9 @@ static void check_contact(struct replica *r, uint64_t now_ns)
 	bool had_contact = r->outage.has_contact;
 
 	r->outage.has_contact = !r->outage.is_pending && has_contact(r, now_ns);
-	if (had_contact && !r->outage.has_contact)
-		deadlines_retire_clock(r);
+	/* A peer may still add an outage to any clock in a dated record (D-LATE). */
+	if (had_contact != r->outage.has_contact)
+		r->clocks.generation = 0;
 }
 
 /* Return true if a restarted node has found no clocks in its log, and knows of no running node. */

@@ -57,18 +57,20 @@ void outage_refresh(struct outage *o, struct clocks *c, uint64_t wall_ms, uint64
 	o->news = c->revision + o->redated;
 }
 
+static uint64_t reading_ms(const struct outage_reading *reading, const struct clocks *c,
+			   uint64_t now_ns)
+{
+	return reading->wall_ms + clocks_least_passed_ns(c, reading->at_ns, now_ns) / NSEC_PER_MSEC;
+}
+
 /* Returns the time that a majority of the electorate has reached by its readings, or 0. */
 static uint64_t measure_wall_ms(const struct outage *o, const struct clocks *c, uint64_t now_ns)
 {
 	uint64_t ms[NODES_MAX] = { 0 };
 
-	for (uint8_t n = 0; n < NODES_MAX; n++) {
-		const struct outage_reading *reading = &o->reading[n];
-
-		if ((o->electorate >> n & 1) && reading->wall_ms != 0)
-			ms[n] = reading->wall_ms +
-				clocks_least_passed_ns(c, reading->at_ns, now_ns) / NSEC_PER_MSEC;
-	}
+	for (uint8_t n = 0; n < NODES_MAX; n++)
+		if (o->electorate >> n & 1)
+			ms[n] = reading_ms(&o->reading[n], c, now_ns);
 	return clocks_majority_ms(ms, o->electorate);
 }
 
@@ -93,14 +95,15 @@ void outage_note_wall(struct outage *o, struct clocks *c, uint8_t node, uint64_t
 		      uint64_t now_ns)
 {
 	struct outage_reading *reading = &o->reading[node];
+	const bool is_first = reading->wall_ms == 0;
+	const bool was_set_back = wall_ms + CLOCKS_AGREE_MS < reading_ms(reading, c, now_ns);
 
-	if (wall_ms < OUTAGE_DATE_MIN_MS || (!o->is_pending && reading->wall_ms != 0))
+	if (wall_ms < OUTAGE_DATE_MIN_MS)
 		return;
-	*reading = (struct outage_reading) { wall_ms, now_ns };
-	if (o->electorate >> node & 1) {
+	if (o->is_pending || is_first || was_set_back)
+		*reading = (struct outage_reading) { wall_ms, now_ns };
+	if (is_first && (o->electorate >> node & 1))
 		advance_clocks(o, c, now_ns);
-		c->revision++; /* a superseded clock returns without counting as a jump */
-	}
 }
 
 void outage_count(struct outage *o, struct clocks *c, uint8_t electorate, uint64_t now_ns)

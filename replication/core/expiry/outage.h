@@ -28,8 +28,8 @@ struct outage_record {
 };
 
 struct outage_reading {
-	uint64_t wall_ms; /* 0 if the node has reported no date */
-	uint64_t at_ns;	  /* local time */
+	uint64_t wall_ms;
+	uint64_t at_ns; /* local time; both are 0 until the node reports a date */
 };
 
 struct outage {
@@ -63,8 +63,8 @@ void outage_refresh(struct outage *o, struct clocks *c, uint64_t wall_ms, uint64
 		    uint64_t now_ns);
 
 /*
- * Notes a reading of a node's wall clock. After the pending state, only a node's first date is
- * used, so that a later step of the wall clocks does not count as part of the outage.
+ * Notes a reading of a node's wall clock. After the pending state, a step can lower a node's first
+ * date but not raise it, so that no step of the wall clocks counts as part of the outage.
  */
 void outage_note_wall(struct outage *o, struct clocks *c, uint8_t node, uint64_t wall_ms,
 		      uint64_t now_ns);

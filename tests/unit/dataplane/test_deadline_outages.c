@@ -238,29 +238,33 @@ static void an_outage_counts_when_the_second_clock_returns(void **state)
 	end();
 }
 
-/* Nodes 0 and 1 resume without node 2, and the clock of node 1 is a year behind. */
-static void an_outage_counts_when_the_deciding_clock_returns(void **state)
+/* Restarts the nodes in `restarted` after an outage. Node 2 stays down. */
+static struct view resume_without_node_2(void **state, uint8_t restarted, uint64_t outage_ms)
 {
-	struct view v = { .epoch = 2, .members = 3, .recovered = 3, .homes = 7, .since = { 2, 2 } };
+	struct view v = { .epoch = 2, .members = *state ? 7 : 3, .homes = 7, .since = { 1, 1, 1 } };
 
-	begin(state);
-	assert_int_equal(put_for("old", EDIT_IN, 100000), STATUS_OK);
 	for (uint8_t n = 0; n < RIG_NODES; n++)
-		rig_stop(n);
-	rig.now_ns += 60000 * MS;
-	wall_at_0_ms[1] -= YEAR_MS;
+		if (n == 2 || (restarted >> n & 1))
+			rig_stop(n);
+	if (restarted == 3)
+		rig.now_ns += outage_ms * MS;
+	else
+		rig_turn(outage_ms * MS);
 	for (uint8_t n = 0; n < RIG_NODES; n++) {
-		rig_start(n);
+		if (restarted >> n & 1) {
+			rig_start(n);
+			v.since[n] = v.epoch;
+		}
 		v.incarnation[n] = rig.node[n].sb.incarnation;
 	}
-	rig_stop(2);
-	if (*state)
-		v.members = v.recovered = 7;
+	v.recovered = restarted;
 	rig_install(&v);
 	rig_turn(1000 * MS);
-	assert_int_equal(put_for("new", EDIT_IN, 100000), STATUS_OK);
-	expect("old", "7", 1, 98000, 100000);
+	return v;
+}
 
+static void return_node_2(struct view v)
+{
 	rig_start(2);
 	v.epoch++;
 	v.shadows = 7 & ~v.members;
@@ -269,7 +273,54 @@ static void an_outage_counts_when_the_deciding_clock_returns(void **state)
 	v.since[2] = v.epoch;
 	rig_install(&v);
 	rig_turn(100 * MS);
+}
+
+static void an_outage_counts_when_the_deciding_clock_returns(void **state)
+{
+	struct view v;
+
+	begin(state);
+	assert_int_equal(put_for("old", EDIT_IN, 100000), STATUS_OK);
+	wall_at_0_ms[1] -= YEAR_MS;
+	v = resume_without_node_2(state, 3, 60000);
+	assert_int_equal(put_for("new", EDIT_IN, 100000), STATUS_OK);
+	expect("old", "7", 1, 98000, 100000);
+	return_node_2(v);
 	expect("old", "7", 1, 38700, 38950);
+	expect("new", "7", 1, 99800, 99950);
+	end();
+}
+
+static void two_clocks_ahead_at_different_times_are_no_majority(void **state)
+{
+	struct view v;
+
+	begin(state);
+	assert_int_equal(put_for("k", EDIT_IN, 100000), STATUS_OK);
+	wall_at_0_ms[1] += YEAR_MS;
+	v = resume_without_node_2(state, 3, 60000);
+	wall_at_0_ms[1] -= YEAR_MS;
+	rig_turn(100 * MS);
+	wall_at_0_ms[2] += YEAR_MS;
+	return_node_2(v);
+	expect("k", "7", 1, 38600, 38850);
+	end();
+}
+
+/* Node 0 keeps running. Even a majority of wrong clocks affects only the TTLs of the outage. */
+static void a_late_count_spares_the_new_ttls_of_a_survivor(void **state)
+{
+	struct view v;
+
+	begin(state);
+	assert_int_equal(put_for("old", EDIT_IN, 100000), STATUS_OK);
+	rig_turn(10 * MS);
+	wall_at_0_ms[1] += YEAR_MS;
+	wall_at_0_ms[2] += YEAR_MS;
+	v = resume_without_node_2(state, 2, 1000);
+	assert_int_equal(put_for("new", EDIT_IN, 100000), STATUS_OK);
+	return_node_2(v);
+	assert_int_equal(get("old"), STATUS_NOT_FOUND);
 	expect("new", "7", 1, 99800, 99950);
 	end();
 }
@@ -423,6 +474,8 @@ int main(void)
 		cmocka_unit_test(an_outage_of_a_majority_counts),
 		cmocka_unit_test(an_outage_counts_when_the_second_clock_returns),
 		BOTH(an_outage_counts_when_the_deciding_clock_returns),
+		BOTH(two_clocks_ahead_at_different_times_are_no_majority),
+		cmocka_unit_test(a_late_count_spares_the_new_ttls_of_a_survivor),
 		BOTH(an_outage_counts_when_the_clocks_are_set),
 		cmocka_unit_test_prestate(no_read_precedes_the_count, &raft),
 		BOTH(clean_restarts_keep_elapsed_time),
