@@ -298,6 +298,8 @@ if not meson.is_cross_build()
   test('sim_shared_backoff', cairn_sim, suite: 'sim', args: ['--seed', '77120270811831'])
   # After an outage, one wall clock is behind and the node with the deciding clock starts late.
   test('sim_late_clock', cairn_sim, suite: 'sim', args: ['--seed', '77120270808851'])
+  # An Invalid key has passed its expiry date, and a slow sweep has yet to reach it.
+  test('sim_invalid_due_key', cairn_sim, suite: 'sim', args: ['--seed', '77120271001066'])
   test('sim_hot', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,
     args: ['--only', 'hot', '--seeds', '8', '--combined-min', '1000'])
   test('sim_settings', python, suite: 'sim', args: [files('settings.py'), cairn_sim])

@@ -451,8 +451,8 @@ bool sim_edits_gone(struct sim *s)
 		const struct entry *e =
 			sim_node_holds(s, node) ? held(s, node, i / s->plan.nodes) : NULL;
 
-		/* One node alone may have what is not Valid, until somebody asks. */
-		if (e && value_is_timed(e->flags, entry_value(e)) && e->state == HERMES_VALID)
+		/* The sweep must also delete a key that is not Valid. */
+		if (e && value_is_timed(e->flags, entry_value(e)))
 			return false;
 	}
 	return true;
