@@ -161,8 +161,10 @@ def read_only(lab):
     lab.await_word("READ_ONLY")
     lab.ctl("health", code=1)
     holds(lab, 0, "ro", "before")
-    result = lab.ctl("kv", "put", "ro", "during", "--node", 0, "--timeout", "500ms")
-    expect(result.code == 6, f"updates are refused: {result}")
+    # The result is UNKNOWN if the timeout expires between the last retry and its refusal.
+    put = "kv", "put", "ro", "during", "--node", 0, "--timeout", "500ms"
+    until(lambda: lab.ctl(*put).code == 6, 30, "updates are refused")
+    holds(lab, 0, "ro", "before")
     lab.error("CAIRN-0316", 5, "node", "drain", 0, "--force", "--yes")
     lab.ctl("cluster", "copies", 1, code=0)
     lab.await_word("DEGRADED")
