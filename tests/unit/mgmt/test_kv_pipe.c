@@ -69,6 +69,7 @@ static enum cairn_status submit(struct cairn *c, const struct cairn_op *op, void
 	uint32_t record = (uint32_t)strtoul(op->key.data, NULL, 10);
 
 	assert_true(c->open <= KV_PIPE_WINDOW_MAX && record < RECORDS);
+	assert_int_equal(op->server, CAIRN_SPREAD); /* the library knows the leaders */
 	*r = (struct cairn_result) { .tag = op->tag, .kind = op->kind };
 	r->status = c->drawn ? drawn_end(op) : c->end(record, c->attempts[record]);
 	if (op->timeout_ns < c->answer_ns)
@@ -304,9 +305,7 @@ static void run_pipe(struct cairn *c, struct kv_pipe *p, struct feed *f, uint32_
 			     .each_ns = f->each_ns,
 			     .keys = f->keys,
 			     .known_percent = f->known_percent };
-	p->target = (struct kv_target) {
-		.client = c, .server = CAIRN_ANY_SERVER, .servers = { 0, 2 }, .server_count = 2
-	};
+	p->target = (struct kv_target) { .client = c, .server = CAIRN_ANY_SERVER };
 	p->user = f;
 	p->next = next;
 	p->done = done;
