@@ -571,6 +571,19 @@ static bool nobody_knows(const struct client_core *c, const struct op *op)
 	return server_after(c, op->retrier, out) == SERVER_NONE;
 }
 
+/*
+ * A retrier executes nothing while the home runs, and after a lost message rule 2 keeps the update
+ * there. If the home has dropped the update, waiting would only block the shard's request IDs.
+ */
+static bool is_stranded(const struct client_core *c, const struct op *op)
+{
+	const struct server_session *home = &c->sessions[op_session_at(c, op, op->home)];
+	bool home_has_dropped = !(op->asked & server_bit(op->home)) &&
+				writer_make(home->node, home->incarnation) == op->prior;
+
+	return home_has_dropped && op->turns >= TURNS_MAX && !retrier_free(op);
+}
+
 static bool retrier_result(struct client_core *c, struct op *op, enum status *status)
 {
 	bool refused = *status == STATUS_BUSY || *status == STATUS_NO_SPACE ||
@@ -605,6 +618,10 @@ static bool retrier_result(struct client_core *c, struct op *op, enum status *st
 			op->turns += *status == STATUS_NOT_SERVING ? TURNS_REFUSED : 1u;
 		if (op->type == WIRE_TXN) /* only the sequencer will ever run it */
 			op->turns += TURNS_MAX / 2;
+		if (*status == STATUS_WAIT && is_stranded(c, op)) {
+			*status = STATUS_UNKNOWN;
+			return true;
+		}
 		ask_later(c, op);
 		return false;
 	}
