@@ -300,6 +300,10 @@ if not meson.is_cross_build()
   test('sim_late_clock', cairn_sim, suite: 'sim', args: ['--seed', '77120270808851'])
   # An Invalid key has passed its expiry date, and a slow sweep has yet to reach it.
   test('sim_invalid_due_key', cairn_sim, suite: 'sim', args: ['--seed', '77120271001066'])
+  # A node drops an update, and its client cannot leave the retrier because a message was lost.
+  test('sim_stranded_retry', cairn_sim, suite: 'sim', args: ['--seed', '77120271004664'])
+  # A Raft shard waits for a disk that is gone, and another disk has lost writes.
+  test('sim_awaited_disk_lost', cairn_sim, suite: 'sim', args: ['--seed', '77120271004808'])
   test('sim_hot', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,
     args: ['--only', 'hot', '--seeds', '8', '--combined-min', '1000'])
   test('sim_settings', python, suite: 'sim', args: [files('settings.py'), cairn_sim])

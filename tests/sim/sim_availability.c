@@ -223,6 +223,9 @@ bool sim_availability_is_lost(struct sim *s)
 	sim_image_read_all(s);
 	exemption = sim_quorum_exemption(s, UINT8_MAX);
 	sim_trace(s, "the cluster has not recovered: %s", sim_exemption_text(exemption));
+	/* The awaited disk is gone, so the operator can only accept the risk of a loss. */
+	if (s->at_risk && sim_trust_must_wait(s))
+		return true;
 	if (exemption == EXEMPT_NO_QUORUM || exemption == EXEMPT_NO_SHARD_QUORUM)
 		return s->at_risk || s->late_damage || has_loss_spread(s);
 	return may_lose_data &&
