@@ -573,15 +573,19 @@ static bool nobody_knows(const struct client_core *c, const struct op *op)
 
 /*
  * A retrier executes nothing while the home runs, and after a lost message rule 2 keeps the update
- * there. If the home has dropped the update, waiting would only block the shard's request IDs.
+ * there. If the home has dropped the update, it may wait only until it blocks the shard's others.
  */
-static bool is_stranded(const struct client_core *c, const struct op *op)
+static bool is_stranded(struct client_core *c, const struct op *op)
 {
 	const struct server_session *home = &c->sessions[op_session_at(c, op, op->home)];
-	bool home_has_dropped = !(op->asked & server_bit(op->home)) &&
+	const struct shard *s = session_shard(c, home);
+	bool home_has_dropped = home->state == SESSION_OPEN &&
+				!(op->asked & server_bit(op->home)) &&
 				writer_make(home->node, home->incarnation) == op->prior;
+	bool must_stay = op->turns >= TURNS_MAX && !retrier_free(op);
+	bool blocks_window = op->id == s->id_low && s->id_next - s->id_low >= s->window_max;
 
-	return home_has_dropped && op->turns >= TURNS_MAX && !retrier_free(op);
+	return home_has_dropped && must_stay && blocks_window;
 }
 
 static bool retrier_result(struct client_core *c, struct op *op, enum status *status)
