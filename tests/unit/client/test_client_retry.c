@@ -351,6 +351,45 @@ static void a_raft_update_leaves_only_a_dead_retrier(void **state)
 	expect(r, 1, STATUS_OK);
 }
 
+/* The retrier says WAIT to this many copies of request 1. Server 0 executes all other requests. */
+static void keep_waiting(struct rig *r, uint32_t copies)
+{
+	while (copies > 0 && next_request(r, 40 * RETRANSMIT)) {
+		for (uint32_t i = 0; i < r->count; i++) {
+			bool is_retry = r->seen[i].id == 1;
+
+			assert_int_equal(r->server, is_retry ? 1 : 0);
+			say(r, r->server, r->seen[i].id, is_retry ? STATUS_WAIT : STATUS_OK);
+			copies -= is_retry;
+		}
+	}
+}
+
+static void a_stranded_update_waits_until_it_blocks_the_window(void **state)
+{
+	struct rig *r = *state;
+	uint64_t end_ns;
+
+	r->window = 8;
+	r->timeout_ns = 100 * TIMEOUT;
+	submit(r, WIRE_PUT, "k", 1);
+	expect_request(r, 0, 1, 0);
+	say(r, 0, 1, STATUS_UNKNOWN);
+	expect_request(r, 1, 1, writer_make(0, 3)); /* this copy is lost */
+	keep_waiting(r, 64);
+	expect_none(r);
+
+	end_ns = r->now_ns + TIMEOUT;
+	r->any = false;
+	for (uint64_t tag = 2; tag <= r->window; tag++)
+		submit(r, WIRE_PUT, "k", tag);
+	keep_waiting(r, 2);
+	for (uint64_t tag = 2; tag <= r->window; tag++)
+		expect(r, tag, STATUS_OK);
+	expect(r, 1, STATUS_UNKNOWN);
+	assert_true(r->now_ns < end_ns);
+}
+
 /* Nobody who is left can tell: that is the answer, and now, not when the time is over. */
 static void test_nobody_knows(void **state)
 {
@@ -739,6 +778,7 @@ int main(void)
 		TEST(test_evicted),
 		TEST(test_unknown_of_a_node),
 		TEST(a_raft_update_leaves_only_a_dead_retrier),
+		TEST(a_stranded_update_waits_until_it_blocks_the_window),
 		TEST(test_nobody_knows),
 		TEST(test_not_serving_moves_on),
 		TEST(test_too_large_for_one),

@@ -442,18 +442,22 @@ static void relocation_survives_frequent_restarts(void **state)
 	rig_end();
 }
 
-/* Starts as many small bodies as the node admits for this reason. */
-static void begin_all(struct worker *w, enum need need)
+/* Starts a small body. Returns false if the node admits no more for this reason. */
+static bool begin_one(struct worker *w, enum need need)
 {
 	struct wire_header h = { .kind = need == NEED_CLIENT ? WIRE_REQUEST : WIRE_PEER,
 				 .from = 1 };
 	struct frame_info info = { .source = rig_addr(1, 0) };
 	struct reference r = { .bytes = 900, .name.writer = writer_make(1, 1) };
 
-	do
-		r.name.version = 1000 + ++request_id;
-	while (transfer_has_slot(&w->large, need) &&
-	       transfer_begin(&w->large, &info, &h, &r, need));
+	r.name.version = 1000 + ++request_id;
+	return transfer_has_slot(&w->large, need) && transfer_begin(&w->large, &info, &h, &r, need);
+}
+
+static void begin_all(struct worker *w, enum need need)
+{
+	while (begin_one(w, need))
+		;
 }
 
 static void transfers_back_off_together(void **state)
@@ -470,6 +474,25 @@ static void transfers_back_off_together(void **state)
 	assert_true(l->open >= 16);
 	rig_turn(silence_ns);
 	assert_in_range(l->wait_ns, silence_ns / 2, 2 * silence_ns);
+	rig_end();
+}
+
+static void a_stalled_transfer_does_not_restore_a_long_timeout(void **state)
+{
+	struct large *l;
+	uint64_t short_ns, long_ns;
+
+	(void)state;
+	begin(2, ENGINE_HERMES);
+	rig_stop(1);
+	l = &rig.node[0].worker->large;
+	short_ns = l->wait_ns;
+	long_ns = l->wait_ns = 64 * short_ns;
+	assert_true(begin_one(rig.node[0].worker, NEED_OFFERED));
+	rig_turn(long_ns / 2);
+	l->wait_ns = short_ns; /* as after many fragments from other senders */
+	rig_turn(long_ns / 2 + short_ns);
+	assert_in_range(l->wait_ns, 2 * short_ns, 8 * short_ns);
 	rig_end();
 }
 
@@ -866,6 +889,7 @@ int main(void)
 		cmocka_unit_test_prestate(over_many_laps, &raft),
 		cmocka_unit_test(repeated_offers_keep_the_timeout),
 		cmocka_unit_test(transfers_back_off_together),
+		cmocka_unit_test(a_stalled_transfer_does_not_restore_a_long_timeout),
 		cmocka_unit_test(abandoned_uploads_expire),
 		cmocka_unit_test(an_upload_ends_with_its_session),
 		cmocka_unit_test(all_transfer_slots_are_in_use),

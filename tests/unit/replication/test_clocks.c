@@ -146,6 +146,24 @@ static void a_clock_resumed_from_a_stale_log_keeps_elapsed_time(void **state)
 	assert_in_range(clocks_left_ms(&b, &d, 51 * S), 50000, 50200);
 }
 
+/* The sweep must revisit the older clock's keys, which it had dated by the newer clock. */
+static void an_older_clock_that_is_far_ahead_counts_as_a_jump(void **state)
+{
+	struct clocks first = clocks_of(0, 1), second = clocks_of(0, 2), b = clocks_of(1, 1);
+	uint32_t revision;
+
+	(void)state;
+	(void)clocks_begin(&first, 1, S);
+	tell(&first, S, &second, 0, 0);
+	(void)clocks_begin(&second, 1, S);
+	tell(&second, S, &b, S, 0);
+	revision = b.revision;
+	tell(&first, S, &b, S, 0);
+	assert_int_equal(b.revision, revision);
+	tell(&first, 61 * S, &b, S, 0);
+	assert_int_not_equal(b.revision, revision);
+}
+
 static void a_ttl_outside_the_lineage_starts_over_only_once(void **state)
 {
 	struct clocks lost = clocks_of(0, 1), a = clocks_of(0, 2), next;
@@ -237,6 +255,7 @@ int main(void)
 		cmocka_unit_test(a_life_outside_the_lineage_begins_anew),
 		cmocka_unit_test(unannounced_clocks_keep_elapsed_time),
 		cmocka_unit_test(a_clock_resumed_from_a_stale_log_keeps_elapsed_time),
+		cmocka_unit_test(an_older_clock_that_is_far_ahead_counts_as_a_jump),
 		cmocka_unit_test(a_ttl_outside_the_lineage_starts_over_only_once),
 		cmocka_unit_test(time_without_nodes_does_not_count),
 		cmocka_unit_test(the_wall_clock_is_a_majority_s),
