@@ -337,8 +337,7 @@ static bool phase_over(const struct sim *s)
 	return false;
 }
 
-/* all_ready_ns: who started again and again has reads to wait for: nobody is stuck before that. */
-static uint64_t all_ready_ns(const struct sim *s)
+uint64_t sim_all_ready_ns(const struct sim *s)
 {
 	uint64_t ready_ns = s->now_ns;
 
@@ -380,7 +379,7 @@ static void next_phase(struct sim *s)
 		sim_load_record_timers(s);
 	}
 	s->phase++;
-	s->phase_end_ns = all_ready_ns(s) + sim_recovery_bound_ns(s);
+	s->phase_end_ns = sim_all_ready_ns(s) + sim_recovery_bound_ns(s);
 	/* A large write may wait for memory that an abandoned upload holds until it times out. */
 	if (s->phase == PHASE_WRITE && s->plan.large_ppm != 0)
 		s->phase_end_ns += UPLOAD_IDLE_NS;

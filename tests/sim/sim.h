@@ -450,6 +450,9 @@ bool sim_node_is_full(const struct sim *s, uint8_t node); /* up, and short of sp
 /* Return the time within which a cluster without faults must have recovered. */
 uint64_t sim_recovery_bound_ns(const struct sim *s);
 
+/* Returns the time at which every node will have replayed its log, which is at least now. */
+uint64_t sim_all_ready_ns(const struct sim *s);
+
 /* sim_pass: time passes in a disaster (sim_disaster.h). */
 void sim_pass(struct sim *s, uint64_t until_ns);
 

@@ -123,7 +123,7 @@ uint64_t sim_edits_wall_ms(const struct sim *s, uint8_t node)
 
 bool sim_edits_wall_is_set(const struct sim *s)
 {
-	return furthest_ms(s, 2) >= OUTAGE_DATE_MIN_MS + YEAR_MS;
+	return furthest_ms(s, 2) >= CLOCKS_DATE_MIN_MS + YEAR_MS;
 }
 
 /* Returns the earliest date that can be set, and that enough clocks may not have passed. */
@@ -138,7 +138,7 @@ static uint64_t earliest_date_ms(const struct sim *s)
 
 		for (uint8_t n = 0; n < s->plan.nodes; n++)
 			not_later += min_u64(wall[n].ms, wall[n].other_ms) <= ms;
-		if (ms >= OUTAGE_DATE_MIN_MS && not_later >= s->edits->clocks_needed)
+		if (ms >= CLOCKS_DATE_MIN_MS && not_later >= s->edits->clocks_needed)
 			best = min_u64(best, ms);
 	}
 	return best;

@@ -87,7 +87,8 @@ uint64_t sim_outage_allowance_ns(const struct sim *s, uint64_t start_ns)
 bool sim_outage_has_settled(struct sim *s)
 {
 	const struct worker_config *c = &s->plan.worker;
-	uint64_t wait_ns = 3 * (c->housekeeping_ns + c->hello_ns) + c->lazy_ns;
+	uint64_t start_ns = sim_all_ready_ns(s) - s->now_ns;
+	uint64_t wait_ns = start_ns + 3 * (c->housekeeping_ns + c->hello_ns) + c->lazy_ns;
 
 	if (!sim_node_has_wall_clock(s))
 		return true;

@@ -329,7 +329,7 @@ uint64_t clocks_wall_ceiling_ms(const struct clocks *c, uint8_t nodes, uint64_t 
 		int not_later = 0;
 
 		for (uint8_t other = 0; other < NODES_MAX; other++)
-			not_later += ms[other] != 0 && ms[other] <= ms[n];
+			not_later += ms[other] >= CLOCKS_DATE_MIN_MS && ms[other] <= ms[n];
 		if (2 * not_later > __builtin_popcount(nodes) && (best == 0 || ms[n] < best))
 			best = ms[n];
 	}

@@ -32,6 +32,9 @@
 #define CLOCKS_ONE_BYTES  28u
 #define CLOCKS_BYTES_MAX  (CLOCKS_HEAD_BYTES + NODES_MAX * CLOCKS_ONE_BYTES)
 
+/* 2025-01-01. A wall clock that shows an earlier time has not been set. */
+#define CLOCKS_DATE_MIN_MS 1735689600000ull
+
 /* A clock has jumped if it gains more than this on local time. */
 #define CLOCKS_JUMP_MS 500
 
@@ -122,7 +125,10 @@ uint64_t clocks_wall_ms(const struct clocks *c, uint8_t nodes, uint64_t own_ms, 
 uint64_t clocks_agreed_ms(const struct clocks *c, uint8_t nodes, uint64_t own_ms,
 			  uint64_t within_ns, uint64_t now_ns);
 
-/* Like clocks_wall_ms, but return the earliest time that a majority has not passed. */
+/*
+ * Like clocks_wall_ms, but return the earliest time that a majority has not passed. A clock that is
+ * not set has no vote, or it would side with any clock that is behind.
+ */
 uint64_t clocks_wall_ceiling_ms(const struct clocks *c, uint8_t nodes, uint64_t own_ms,
 				uint64_t within_ns, uint64_t now_ns);
 

@@ -47,7 +47,7 @@ void outage_refresh(struct outage *o, struct clocks *c, uint64_t wall_ms, uint64
 	bool was_dated = own->bytes != 0;
 
 	own->bytes = 0;
-	if (wall_ms >= OUTAGE_DATE_MIN_MS && wall_ms + tolerance_ms <= DEADLINE_MS_MAX) {
+	if (wall_ms != 0 && wall_ms + tolerance_ms <= DEADLINE_MS_MAX) {
 		uint16_t bytes = clocks_pack(c, wall_ms + tolerance_ms, now_ns, own->data);
 
 		own->bytes = bytes > CLOCKS_HEAD_BYTES ? bytes : 0;
@@ -98,7 +98,7 @@ void outage_note_wall(struct outage *o, struct clocks *c, uint8_t node, uint64_t
 	const bool is_first = reading->wall_ms == 0;
 	const bool was_set_back = wall_ms + CLOCKS_AGREE_MS < reading_ms(reading, c, now_ns);
 
-	if (wall_ms < OUTAGE_DATE_MIN_MS)
+	if (wall_ms < CLOCKS_DATE_MIN_MS)
 		return;
 	if (o->is_pending || is_first || was_set_back)
 		*reading = (struct outage_reading) { wall_ms, now_ns };

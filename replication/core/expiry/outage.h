@@ -15,9 +15,6 @@
 
 #include "replication/core/expiry/clocks.h"
 
-/* 2025-01-01. A wall clock that shows an earlier time has not been set. */
-#define OUTAGE_DATE_MIN_MS 1735689600000ull
-
 /* Ten years. A longer outage is the mark of a wrong clock, and would exhaust the steady clocks. */
 #define OUTAGE_MAX_MS 315360000000ull
 

@@ -186,6 +186,19 @@ static void an_unset_clock_dates_no_outage(void **state)
 	end();
 }
 
+static void an_unset_clock_does_not_confirm_a_slow_one(void **state)
+{
+	begin(state);
+	wall_at_0_ms[1] = 0;
+	wall_at_0_ms[2] -= 3600000;
+	rig_turn(10 * MS);
+	assert_int_equal(put_for("k", EDIT_IN, 100000), STATUS_OK);
+	wall_at_0_ms[1] = wall_at_0_ms[2] = TODAY_MS;
+	power_cut(60000 * MS);
+	expect("k", "7", 1, 39800, 39950);
+	end();
+}
+
 /* Node 0 holds the clock of node 1, and keeps running without a majority. */
 static void an_outage_of_a_majority_counts(void **state)
 {
@@ -471,6 +484,7 @@ int main(void)
 		BOTH(an_absurd_outage_does_not_count),
 		cmocka_unit_test(a_restart_of_one_node_is_no_outage),
 		BOTH(an_unset_clock_dates_no_outage),
+		BOTH(an_unset_clock_does_not_confirm_a_slow_one),
 		cmocka_unit_test(an_outage_of_a_majority_counts),
 		cmocka_unit_test(an_outage_counts_when_the_second_clock_returns),
 		BOTH(an_outage_counts_when_the_deciding_clock_returns),
