@@ -183,6 +183,12 @@ static uint32_t next_term(const struct raft *r, bool skips)
 	return (uint32_t)min_u64(r->term + (skips ? step : 1), RAFT_TERM_MAX);
 }
 
+/* A suspect disk may have lost terms, and no other voter has a log that would show them. */
+static bool is_term_unconfirmed(const struct raft *r)
+{
+	return r->cold && r->config.suspect && r->tally.granted == 0;
+}
+
 /* raft_election_campaign: a new term, its own vote (5.2). */
 static void raft_election_campaign(struct raft *r, uint32_t term, bool by_transfer, uint64_t id)
 {
@@ -410,11 +416,12 @@ void raft_election_settle(struct raft *r)
 				  (r->lacks_vote ? RAFT_OLD_COPY : 0));
 	enum raft_verdict verdict = raft_tally_decide(&r->tally, &r->conf, self, flags);
 	bool won = verdict >= RAFT_WON_ALL_COLD;
+	bool skips_terms = verdict != RAFT_WON || is_term_unconfirmed(r);
 
 	/* A node that cannot win still sends pre-votes, because they make other nodes relay. */
 	won &= r->last >= r->newest_result;
 	if (r->role == RAFT_PRE_CANDIDATE && !raft_cold_start_waits(r, verdict) && won)
-		raft_election_campaign(r, next_term(r, verdict != RAFT_WON), false, 0);
+		raft_election_campaign(r, next_term(r, skips_terms), false, 0);
 	else if (r->role == RAFT_CANDIDATE && raft_hard_durable(r) && won)
 		raft_election_lead(r);
 }

@@ -7,6 +7,7 @@
 #include <stddef.h>
 #include <stdint.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include <cmocka.h>
 
@@ -458,6 +459,35 @@ static void restart_without_a_voter_skips_terms(void **state)
 	}
 }
 
+/* The only voter loses a term in which it added a learner, and thus knows of no absent node. */
+static void a_sole_suspect_voter_reuses_no_term(void **state)
+{
+	uint32_t records, lost_term;
+
+	(void)state;
+	rig_start(2, &(struct raft_conf) { .voters = 1 });
+	rig_run(4 * ELECTION);
+	records = rig.node[0].records_count;
+	lost_term = raft_term(core(0)) + 1;
+	rig_crash(0);
+	rig_restart(0);
+	rig_run(4 * ELECTION);
+	rig_configure(0, (struct raft_conf) { .voters = 1, .learners = 2 });
+	rig_run(4 * HEARTBEAT);
+	assert_int_equal(raft_term(core(1)), lost_term);
+
+	rig_crash(0);
+	rig_crash(1);
+	rig.node[0].records_count = records;
+	memset(rig.chosen, 0, sizeof(rig.chosen)); /* committed entries are lost */
+	rig.node[0].config.suspect = true;
+	rig.node[0].config.restart_wait_ns = RESTART_WAIT;
+	rig_restart(0);
+	rig_run(4 * ELECTION);
+	assert_int_equal(rig_leader(), 0);
+	assert_true(raft_term(core(0)) > lost_term);
+}
+
 static void single_restart_does_not_wait(void **state)
 {
 	(void)state;
@@ -541,6 +571,7 @@ int main(void)
 		cmocka_unit_test(old_copy_with_the_best_log_is_elected),
 		cmocka_unit_test(cold_start_waits_for_the_best_log),
 		cmocka_unit_test(restart_without_a_voter_skips_terms),
+		cmocka_unit_test_teardown(a_sole_suspect_voter_reuses_no_term, done),
 		cmocka_unit_test_teardown(two_intact_voters_of_four_suffice, done),
 		cmocka_unit_test_teardown(single_restart_does_not_wait, done),
 		cmocka_unit_test_teardown(elects_nobody_who_lacks_it, done),
