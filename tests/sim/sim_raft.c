@@ -58,7 +58,7 @@ static void clear(struct sim_group *g)
 {
 	if (g->room != 0)
 		memset(g->log, 0, g->room * sizeof(g->log[0]));
-	g->first = g->committed = g->elections = 0;
+	g->first = g->committed = g->data_index = g->elections = 0;
 	g->conf = (struct raft_conf) { 0 };
 	g->conf_index = g->leader_term = 0;
 	g->have_voted = g->awaited = 0;
@@ -172,6 +172,8 @@ static void see_committed(struct sim *s, uint8_t node, uint32_t group, const str
 	raft_entry(r, index, &e);
 	if (e.kind == RAFT_ENTRY_CONF && raft_conf_decode(e.data, &conf))
 		see_conf(g, index, &conf);
+	if (e.kind == RAFT_ENTRY_DATA)
+		g->data_index = max_u64(g->data_index, index);
 	if (kept->term == 0)
 		kept->term = e.term;
 	if (kept->hash == 0 && !(e.flags & RAFT_STRIPPED))
@@ -303,6 +305,31 @@ static void look_commit(struct sim *s, uint8_t node, uint32_t group, const struc
 	g->committed = max_u64(g->committed, commit);
 }
 
+static bool has_all_data(const struct sim_group *g, const struct raft *r)
+{
+	struct raft_entry e;
+
+	if (g->data_index <= raft_base(r))
+		return true;
+	if (g->data_index > raft_last(r))
+		return false;
+	raft_entry(r, g->data_index, &e);
+	return e.term == entry_of(g, g->data_index).term;
+}
+
+/*
+ * An entry without client data may have its second copy on a witness. The cluster waits for a
+ * witness only until the timer expires.
+ */
+static bool is_loss_explained(struct sim *s, uint8_t node, uint32_t group, const struct raft *r)
+{
+	const struct sim_group *g = &s->rafts->group[group];
+
+	if (group != SIM_GROUP_VIEW && g->conf.witnesses != 0 && has_all_data(g, r))
+		s->loss.is_guarded = false;
+	return sim_loss_explains(s, node, group);
+}
+
 /*
  * look_complete: R-LEADER-COMPLETE: who leads has all that was committed in terms before its own.
  * Votes that come late may still make a leader of an old term: it may miss what was committed after
@@ -319,7 +346,7 @@ static void look_complete(struct sim *s, uint8_t node, uint32_t group, const str
 	while (due > g->first && entry_of(g, due).decided > raft_term(r))
 		due--;
 	if (raft_last(r) < due) {
-		if (sim_loss_explains(s, node, group))
+		if (is_loss_explained(s, node, group, r))
 			return;
 		sim_violation(s,
 			      "R-LEADER-COMPLETE: %s: node %u leads in term %u with entries up "
@@ -331,7 +358,7 @@ static void look_complete(struct sim *s, uint8_t node, uint32_t group, const str
 	if (due <= raft_base(r) || entry_of(g, due).term == 0)
 		return;
 	raft_entry(r, due, &e);
-	if (e.term != entry_of(g, due).term && !sim_loss_explains(s, node, group))
+	if (e.term != entry_of(g, due).term && !is_loss_explained(s, node, group, r))
 		sim_violation(s,
 			      "R-LEADER-COMPLETE: %s: node %u leads in term %u with another "
 			      "entry at %llu",

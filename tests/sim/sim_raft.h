@@ -50,6 +50,7 @@ struct sim_group {
 	uint64_t first;			 /* the index at which an unsafe recovery restarted it */
 	uint64_t room;			 /* entries in log[] */
 	uint64_t committed;		 /* anywhere */
+	uint64_t data_index;		 /* of the last committed entry that has client data */
 	uint64_t leader[SIM_TERMS_KEPT]; /* term << 8 | node; 0: none */
 	uint64_t elections;
 	uint32_t leader_term;  /* the highest in which a leader was elected */
