@@ -183,10 +183,17 @@ static uint32_t next_term(const struct raft *r, bool skips)
 	return (uint32_t)min_u64(r->term + (skips ? step : 1), RAFT_TERM_MAX);
 }
 
-/* A suspect disk may have lost terms, and no other voter has a log that would show them. */
+/*
+ * If only one voter has a log, nothing shows whether its disk has lost terms. A learner that relays
+ * does not know whether that disk was suspect.
+ */
 static bool is_term_unconfirmed(const struct raft *r)
 {
-	return r->cold && r->config.suspect && r->tally.granted == 0;
+	uint8_t self = raft_bit(r->config.node);
+	uint8_t with_log = (r->tally.granted | self) & raft_voters(r);
+	bool may_be_suspect = r->config.suspect || !(raft_voters(r) & self);
+
+	return r->cold && may_be_suspect && raft_bits(with_log) == 1;
 }
 
 /* raft_election_campaign: a new term, its own vote (5.2). */

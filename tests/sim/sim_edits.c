@@ -126,6 +126,11 @@ bool sim_edits_wall_is_set(const struct sim *s)
 	return furthest_ms(s, 2) >= CLOCKS_DATE_MIN_MS + YEAR_MS;
 }
 
+static bool is_date_until(uint64_t ms, uint64_t latest_ms)
+{
+	return ms >= CLOCKS_DATE_MIN_MS && ms <= latest_ms;
+}
+
 /* Returns the earliest date that can be set, and that enough clocks may not have passed. */
 static uint64_t earliest_date_ms(const struct sim *s)
 {
@@ -137,8 +142,9 @@ static uint64_t earliest_date_ms(const struct sim *s)
 		uint32_t not_later = 0;
 
 		for (uint8_t n = 0; n < s->plan.nodes; n++)
-			not_later += min_u64(wall[n].ms, wall[n].other_ms) <= ms;
-		if (ms >= CLOCKS_DATE_MIN_MS && not_later >= s->edits->clocks_needed)
+			not_later += is_date_until(wall[n].ms, ms) ||
+				     is_date_until(wall[n].other_ms, ms);
+		if (not_later >= s->edits->clocks_needed)
 			best = min_u64(best, ms);
 	}
 	return best;

@@ -137,7 +137,7 @@ void deadlines_count_outage(struct replica *r, uint64_t now_ns)
 	deadlines_update_writers(r, now_ns);
 	outage_count(o, &r->clocks, was_down ? electorate : 0, now_ns);
 	/* The old record stays valid until a write, and lets a later peer count the outage. */
-	if (wall_ms(r, electorate, now_ns) != 0 || !r->view.read_only)
+	if (wall_ms(r, electorate, now_ns) >= CLOCKS_DATE_MIN_MS || !r->view.read_only)
 		refresh_record(r, now_ns);
 	report_by(r, now_ns);
 }

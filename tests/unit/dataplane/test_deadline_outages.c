@@ -251,6 +251,33 @@ static void an_outage_counts_when_the_second_clock_returns(void **state)
 	end();
 }
 
+static void a_read_only_start_with_an_unset_clock_keeps_the_outage(void **state)
+{
+	struct view v = { .members = 3, .recovered = 3, .homes = 7, .read_only = true };
+
+	begin(state);
+	v.epoch = ++epoch;
+	assert_int_equal(put_for("k", EDIT_IN, 100000), STATUS_OK);
+	for (uint8_t n = 0; n < RIG_NODES; n++)
+		rig_stop(n);
+	rig.now_ns += 60000 * MS;
+	wall_at_0_ms[0] = 0;
+	for (uint8_t n = 0; n < 2; n++) {
+		rig_start(n);
+		v.incarnation[n] = rig.node[n].sb.incarnation;
+		v.since[n] = v.epoch;
+	}
+	rig_install(&v);
+	rig_turn(1000 * MS);
+	assert_false(replica_at(0)->outage.is_pending);
+
+	wall_at_0_ms[0] = TODAY_MS;
+	rig_start(2);
+	power_cut(0);
+	expect("k", "7", 1, 38700, 38950);
+	end();
+}
+
 /* Restarts the nodes in `restarted` after an outage. Node 2 stays down. */
 static struct view resume_without_node_2(void **state, uint8_t restarted, uint64_t outage_ms)
 {
@@ -487,6 +514,7 @@ int main(void)
 		BOTH(an_unset_clock_does_not_confirm_a_slow_one),
 		cmocka_unit_test(an_outage_of_a_majority_counts),
 		cmocka_unit_test(an_outage_counts_when_the_second_clock_returns),
+		cmocka_unit_test(a_read_only_start_with_an_unset_clock_keeps_the_outage),
 		BOTH(an_outage_counts_when_the_deciding_clock_returns),
 		BOTH(two_clocks_ahead_at_different_times_are_no_majority),
 		cmocka_unit_test(a_late_count_spares_the_new_ttls_of_a_survivor),

@@ -488,6 +488,27 @@ static void a_sole_suspect_voter_reuses_no_term(void **state)
 	assert_true(raft_term(core(0)) > lost_term);
 }
 
+static void a_learner_that_relays_to_the_only_voter_skips_terms(void **state)
+{
+	uint32_t term;
+
+	(void)state;
+	rig_start(2, &(struct raft_conf) { .voters = 1 });
+	rig_run(4 * ELECTION);
+	rig_configure(0, (struct raft_conf) { .voters = 1, .learners = 2 });
+	rig_run(4 * HEARTBEAT);
+	term = raft_term(core(0));
+	for (uint8_t n = 0; n < 2; n++) {
+		rig_crash(n);
+		rig.node[n].config.restart_wait_ns = RESTART_WAIT;
+		rig.node[n].config.relays = true;
+		rig.node[n].config.passive = n == 0;
+		rig_restart(n);
+	}
+	rig_run(14 * ELECTION);
+	assert_true(raft_term(core(0)) > term + 10);
+}
+
 static void single_restart_does_not_wait(void **state)
 {
 	(void)state;
@@ -572,6 +593,8 @@ int main(void)
 		cmocka_unit_test(cold_start_waits_for_the_best_log),
 		cmocka_unit_test(restart_without_a_voter_skips_terms),
 		cmocka_unit_test_teardown(a_sole_suspect_voter_reuses_no_term, done),
+		cmocka_unit_test_teardown(a_learner_that_relays_to_the_only_voter_skips_terms,
+					  done),
 		cmocka_unit_test_teardown(two_intact_voters_of_four_suffice, done),
 		cmocka_unit_test_teardown(single_restart_does_not_wait, done),
 		cmocka_unit_test_teardown(elects_nobody_who_lacks_it, done),
