@@ -8,7 +8,10 @@ static uint32_t group_count(const struct sim *s)
 	return sim_is_raft(s) ? s->plan.shards + 1u : 1;
 }
 
-/* A disk that was replaced, or has lost state, cannot vouch for its earlier votes. */
+/*
+ * A disk that was replaced, or has lost state, cannot vouch for its earlier votes. A founder's
+ * replacement can be registered before it has received a log.
+ */
 static uint8_t intact_disks(const struct sim *s)
 {
 	uint8_t set = 0;
@@ -18,10 +21,12 @@ static uint8_t intact_disks(const struct sim *s)
 		/* A forgot flag is no excuse on a disk that no fault has affected. */
 		bool forgot = (image->forgot && s->node[n].durability.fault_ns != 0) ||
 			      sim_loss_has_spread_to(s, n);
+		bool is_damaged = s->node[n].lost_state || s->node[n].old || s->node[n].damaged;
+		bool is_replacement =
+			s->service.newest.node[n].disk_id != s->service.node[n].disk_id ||
+			(s->node[n].joining && image->group[SIM_GROUP_VIEW].last == 0);
 
-		if (image->readable && !forgot && !s->node[n].lost_state && !s->node[n].old &&
-		    !s->node[n].damaged &&
-		    s->service.newest.node[n].disk_id == s->service.node[n].disk_id)
+		if (image->readable && !forgot && !is_damaged && !is_replacement)
 			set |= sim_bit(n);
 	}
 	return set;
