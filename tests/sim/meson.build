@@ -310,6 +310,8 @@ if not meson.is_cross_build()
   test('sim_witnessed_entry', cairn_sim, suite: 'sim', args: ['--seed', '77120271103517'])
   # A founder's replacement is registered, and all nodes stop before it has a log.
   test('sim_blank_founder', cairn_sim, suite: 'sim', args: ['--seed', '77120271106974'])
+  # Fatal faults empty every disk, and one is formatted to bootstrap.
+  test('sim_all_reformatted', cairn_sim, suite: 'sim', args: ['--seed', '77120271111033'])
   test('sim_hot', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,
     args: ['--only', 'hot', '--seeds', '8', '--combined-min', '1000'])
   test('sim_settings', python, suite: 'sim', args: [files('settings.py'), cairn_sim])

@@ -77,6 +77,8 @@ static void lose_disk(struct sim *s, uint8_t node)
 	sim_quorum_note_damage(s, node);
 	s->node[node].joining = s->node[node].blank = true;
 	sim_node_reformat(s, node);
+	if (s->plan.fatal_damage)
+		sim_service_copies(s);
 }
 
 /* A flipped bit that recovery does not report is either harmless or acts as a lost tail. */

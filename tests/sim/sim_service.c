@@ -223,10 +223,29 @@ void sim_service_recovered(struct sim *s, const struct membership_state *state)
 	}
 }
 
+/* If every founder's disk is empty, one that is formatted to found starts a second cluster. */
+static bool can_bootstrap_again(const struct sim *s)
+{
+	bool has_founding_disk = false;
+
+	for (uint8_t n = 0; n < s->plan.service.founders; n++) {
+		if (!s->node[n].blank)
+			return false;
+		has_founding_disk |= s->node[n].careless;
+	}
+	return has_founding_disk;
+}
+
 void sim_service_copies(struct sim *s)
 {
 	const struct view *v = sim_service_latest(s);
 
+	if (s->plan.fatal_damage && s->phase != PHASE_DONE && can_bootstrap_again(s)) {
+		sim_trace(s, "abandoned: all founders are reformatted");
+		s->abandoned = true;
+		s->phase = PHASE_DONE;
+		return;
+	}
 	for (uint8_t n = 0; v && n < s->plan.nodes; n++)
 		if (has(v->members, n) && !s->node[n].blank)
 			return;
