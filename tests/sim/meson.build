@@ -312,6 +312,8 @@ if not meson.is_cross_build()
   test('sim_blank_founder', cairn_sim, suite: 'sim', args: ['--seed', '77120271106974'])
   # Fatal faults empty every disk, and one is formatted to bootstrap.
   test('sim_all_reformatted', cairn_sim, suite: 'sim', args: ['--seed', '77120271111033'])
+  # A late down notice names a later incarnation than that of a restored disk.
+  test('sim_notice_after_rollback', cairn_sim, suite: 'sim', args: ['--seed', '77120271119285'])
   test('sim_hot', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,
     args: ['--only', 'hot', '--seeds', '8', '--combined-min', '1000'])
   test('sim_settings', python, suite: 'sim', args: [files('settings.py'), cairn_sim])

@@ -94,7 +94,10 @@ uint64_t sim_down_notice_due_ns(const struct sim *s)
 	return due_ns;
 }
 
-/* arrive: cairnd believes it of the disk that was agreed on only (mgmt/cairnd/down_notice.h). */
+/*
+ * Like cairnd, accepts a notice only for the registered disk and for no unknown incarnation
+ * (down_notice_judge). An outdated one passes, because cairnd's view of the state may lag.
+ */
 static void arrive(struct sim *s, const struct sim_down_notice *o)
 {
 	const struct membership *m = sim_node_service(s, o->to);
@@ -104,6 +107,8 @@ static void arrive(struct sim *s, const struct sim_down_notice *o)
 		return;
 	known = &membership_state(m)->node[o->node];
 	if (known->want == WANT_NONE || known->disk_id != o->disk_id)
+		return;
+	if (o->incarnation > max_u32(known->incarnation, membership_peer(m, o->node)->incarnation))
 		return;
 	control_peer_down(s->node[o->to].control, o->node, o->incarnation);
 	s->service.peer_down++;
